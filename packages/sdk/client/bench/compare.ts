@@ -1,5 +1,5 @@
-// Sets several Kafka clients for JavaScript beside each other: `sdk.ts --clients …` calls it. Each measurement is a process of its own, and the clients
-// take turns, so that all of them see the same machine. The result of a row is the median of the rounds.
+// Compares JavaScript Kafka clients, for `sdk.ts --clients …`. Each measurement runs in its own process, and the
+// clients take turns so that they see the same machine load. Each row reports the median of the rounds.
 import { fork } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { createClient, type Client } from '../src/index.ts'
@@ -14,9 +14,8 @@ export interface CompareOptions {
   readonly clients: string
   readonly rounds: number
   readonly seconds: number
-  /** Whether the producers are idempotent. */
   readonly idempotent: boolean
-  /** Only tasks with these names; if undefined, all but `idle`, which is slow. */
+  /** The names of the tasks to run. Default: all except the slow `idle`. */
   readonly tasks?: string | undefined
   readonly json: boolean
 }
@@ -28,7 +27,7 @@ interface Row {
 
 const PARTITIONS = 3
 const TIMEOUT_MS = 60_000
-/** Records in the topics that are read, by the size of their values. */
+/** How many records the read benchmarks use, by value size. */
 const RECORDS: Readonly<Record<number, number>> = { 100: 2_000_000, 1_000: 400_000 }
 const ROWS: readonly Row[] = [
   { task: 'start', bytes: 100 },
@@ -40,7 +39,7 @@ const ROWS: readonly Row[] = [
   { task: 'idle', bytes: 100 },
 ]
 
-/** Installs, measures and reports. */
+/** Installs the clients, measures them, and reports the results. */
 export async function compareClients(options: CompareOptions): Promise<void> {
   const rows = chosenRows(options.tasks)
   const compared = await installAll(options.clients === 'all' ? Object.keys(CLIENTS) : options.clients.split(','))
@@ -66,7 +65,7 @@ function chosenRows(tasks: string | undefined): readonly Row[] {
   return ROWS.filter(({ task }) => wanted.includes(task))
 }
 
-/** Installs the clients in this order. One that cannot be installed is returned with the reason. */
+/** Installs the clients in order. A client that fails to install is returned with the reason. */
 export async function installAll(names: readonly string[]): Promise<ComparedClient[]> {
   const all: ComparedClient[] = []
   for (const name of names) {

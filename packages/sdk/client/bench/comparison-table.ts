@@ -3,16 +3,16 @@ import type { InstalledClient } from './installed-clients.ts'
 
 export interface Result {
   readonly samples: Sample[]
-  /** Why there is none. */
+  /** Why there is no result. */
   missing?: string
 }
 
 export interface ComparedClient {
   readonly title: string
   readonly installed: InstalledClient | null
-  /** Why it could not be installed. */
+  /** Why the client could not be installed. */
   readonly missing?: string
-  /** By task and value size, such as `batches 100`. */
+  /** The results by task and value size, such as `batches 100`. */
   readonly results: Record<string, Result>
 }
 

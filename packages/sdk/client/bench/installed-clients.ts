@@ -6,11 +6,11 @@ import { promisify } from 'node:util'
 
 export interface InstalledClient {
   readonly name: string
-  /** The file in `clients/` that drives it, without its ending. */
+  /** The name of the client's driver file in `clients/`, without the extension. */
   readonly driver: string
   readonly title: string
   readonly version: string
-  /** A module that imports packages from its directory. */
+  /** A module that imports packages from the client's installation directory. */
   readonly module: string
   readonly packages: number
   readonly bytes: number
@@ -20,9 +20,11 @@ interface Source {
   readonly title: string
   readonly package: string
   readonly version: string
-  /** The client that it replaces. It is installed under that name, and runs the same driver. */
+  /**
+   * For a drop-in replacement, the client that it replaces. It is installed under that name and uses the same driver.
+   */
   readonly replaces?: string
-  /** Its install script downloads a native library, or compiles it. */
+  /** Whether the client's install script downloads or compiles a native library. */
   readonly native?: boolean
 }
 
@@ -51,7 +53,9 @@ const cache = fileURLToPath(new URL('../../../../.cache/clients', import.meta.ur
 const packScript = fileURLToPath(new URL('../../../../scripts/pack.ts', import.meta.url))
 const INSTALL_TIMEOUT_MS = 20 * 60_000
 
-/** Installs a client with npm into a directory of its own, unless it is there. Throws with the reason if that fails. */
+/**
+ * Installs a client into its own directory with npm, unless it is already installed. Throws with the reason on failure.
+ */
 export async function install(name: string): Promise<InstalledClient> {
   const source = CLIENTS[name]
   if (source === undefined)
@@ -66,7 +70,7 @@ export async function install(name: string): Promise<InstalledClient> {
     writeFileSync(join(directory, 'package.json'), '{ "private": true, "type": "module" }\n')
     const spec = `${installedAs}@${isOwn ? `file:${await findTarball(source.package)}` : source.version}`
     await npmInstall(directory, spec, source.native === true)
-    // Written last: it shows that the directory is complete.
+    // Write this file last, because it marks the installation as complete.
     writeFileSync(module, 'export const load = (name) => import(name)\n')
   }
   const manifest = join(directory, 'node_modules', installedAs, 'package.json')

@@ -33,9 +33,9 @@ import type { ClientWorld } from './world.ts'
 
 const { flag, numberAtLeast, objectOf, oneOf, optional } = argument
 
-/** How to connect, and what belongs to this client alone. */
+/** The connection options, plus options specific to one client. */
 export interface ClientOptions extends ConnectionOptions {
-  /** Closes the client when it is aborted: the consumers finish and commit their records, and the producers send theirs. */
+  /** Aborting this signal closes the client. Consumers finish and commit their records, and producers flush theirs. */
   readonly signal?: AbortSignal
   /** The module `@opentelemetry/api`. Enables `send` and `process` spans, trace context in the headers of records, and metrics. */
   readonly openTelemetry?: OpenTelemetryApi
@@ -47,11 +47,17 @@ export interface ClientOptions extends ConnectionOptions {
   readonly onRequest?: (event: RequestEvent) => void
   /** Returns more bootstrap addresses, so `bootstrap` may be empty. Called before the first request, and again after no broker could be reached. */
   readonly discoverBrokers?: DiscoverBrokers
-  /** Opens the connections of `createClient`, for example through a proxy. It is also responsible for TLS, so it excludes `tls`. */
+  /**
+   * A custom socket factory for `createClient`, for example to use a proxy. It must handle TLS itself, so it cannot be
+   * combined with `tls`.
+   */
   readonly createSocket?: CreateSocket
   /** The timeout of a SASL exchange. Default: `requestTimeoutMs`. */
   readonly authenticationTimeoutMs?: number
-  /** A SASL session is renewed at least this long before it expires, but not in its first half. Default 0: after 85 to 95 % of its lifetime. */
+  /**
+   * How long before its expiry a SASL session is renewed at the latest. Renewal never happens in the first half of a
+   * session. The default of 0 renews after 85 to 95% of the lifetime.
+   */
   readonly reauthenticationMarginMs?: number
 }
 
@@ -230,8 +236,9 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * Calls `handle` in a `process` span that continues the trace of a record, or is linked to those of a batch, and returns its result. Use it in loops and batches: `run` does this itself. Without
-   * `openTelemetry` it only calls `handle`.
+   * Calls `handle` in a `process` span, and returns its result. The span continues a record's trace, or links to the
+   * traces of a batch. Use it in loops and batch handlers; `run` does this automatically. Without `openTelemetry`, it
+   * only calls `handle`.
    */
   trace<T>(
     record: ConsumedRecord<unknown, unknown> | readonly ConsumedRecord<unknown, unknown>[],
@@ -252,7 +259,7 @@ export class Client implements AsyncDisposable {
     this.forgetSignal()
     if (this.consumers.size > 0) {
       for (const producer of this.producers) void producer.flush()
-      // Running handlers may still need the producers.
+      // Close the consumers first, because their running handlers may still need the producers.
       await Promise.all([...this.consumers].map(async (consumer) => consumer.close(closeOptions)))
     }
     const left =
@@ -318,7 +325,7 @@ export function createClientIn(world: ClientWorld, options: ClientOptions): Clie
   return new Client(cluster, options.signal)
 }
 
-/** The log, the counters and the spans of a client. */
+/** Sets up a client's logging, metrics and tracing. */
 function observability(
   world: ClientWorld,
   { clientId, logger, onRequest, openTelemetry, processSpans = 'child' }: ClientOptions & { readonly clientId: string },

@@ -21,13 +21,15 @@ export function closingSignal(own: AbortController, ...others: readonly AbortSig
 /** Calls `close` when the application aborts its signal. Returns a function that stops listening. */
 export function closeOnAbort(signal: AbortSignal | undefined, close: () => void): () => void {
   if (signal === undefined) return () => undefined
-  // The caller may still be in its constructor.
+  // Close asynchronously, because the caller may still be in its constructor.
   if (signal.aborted) void Promise.resolve().then(close)
   else signal.addEventListener('abort', close, { once: true })
   return () => signal.removeEventListener('abort', close)
 }
 
-/** The deadline of a close. Another call can shorten it, for example when the process must exit immediately. */
+/**
+ * The deadline for closing. A later `close` call can shorten it, for example when the process must exit immediately.
+ */
 export class CloseDeadline {
   private readonly world: ClientWorld
   /** Aborts whatever is still running. */
@@ -58,7 +60,7 @@ export class CloseDeadline {
     if (!this.isOver && !this.isExplicit) this.fallback ??= this.start(timeoutMs)
   }
 
-  /** The close has completed. */
+  /** Cancels the deadline, because closing has completed. */
   end(): void {
     this.isOver = true
     this.fallback?.cancel()

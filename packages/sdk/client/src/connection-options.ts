@@ -49,7 +49,7 @@ export const CONNECTION_FIELDS: { readonly [Name in keyof Required<ConnectionOpt
   sasl: SASL_OPTION,
 }
 
-/** The connection options among wider options. Those that are undefined are left out. */
+/** Extracts the connection options from a larger options object, omitting undefined values. */
 export function pickConnection<T extends Partial<ConnectionOptions>>(
   options: T,
 ): Pick<T, keyof ConnectionOptions & keyof T> {

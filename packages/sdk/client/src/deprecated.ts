@@ -1,4 +1,5 @@
-// Released names that stay for the programs that import them. Editors read the tag only directly before a name.
+// Deprecated exports, kept for backward compatibility. Each name has its own tag, because editors only recognize a tag
+// directly before the name.
 export {
   /** @deprecated This is internal to Millrace, and has moved to `@millrace/client/internal`. */
   topicOrigin,

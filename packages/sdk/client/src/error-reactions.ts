@@ -149,7 +149,7 @@ const REACTIONS: Readonly<Record<Exclude<keyof typeof ErrorCode, 'NONE'>, Reacti
   SHARE_SESSION_LIMIT_REACHED: 'retry',
 }
 
-/** Error codes that are newer than this client fail the request. */
+/** Returns how to handle an error code. Codes that this client does not know fail the request. */
 export function reactionTo(code: number): Reaction {
   return (REACTIONS as Readonly<Partial<Record<string, Reaction>>>)[errorName(code)] ?? 'fail'
 }

@@ -90,7 +90,8 @@ export interface SendError extends Error {
 
 /** Sets `maybeWritten` on an error. */
 export function sendError(error: Error, maybeWritten: boolean): SendError {
-  // The batches of one request can share an error, so `true` stays. Not enumerable, like `cause`, so that errors compare as equal without it.
+  // The batches of one request can share an error object, so never overwrite `true`. Like `cause`, the property is not
+  // enumerable, so it does not affect equality checks.
   const value = maybeWritten || (error as Partial<SendError>).maybeWritten === true
   return Object.defineProperty(error, 'maybeWritten', { value, configurable: true }) as SendError
 }

@@ -1,4 +1,4 @@
-// The entry `@millrace/client/internal` has what Millrace's other packages need. It may change in any version.
+// `@millrace/client/internal` exports what Millrace's other packages need. It may change in any version.
 export { topicOrigin } from './admin/topic-origin.ts'
 export type { TopicOrigin } from './admin/topic-origin.ts'
 export { createClientIn } from './client.ts'

@@ -4,14 +4,14 @@ import { randomUUID } from 'node:crypto'
 import { connect, type Socket, type TcpNetConnectOpts } from 'node:net'
 import { performance } from 'node:perf_hooks'
 import { type Duplex, PassThrough } from 'node:stream'
-// Imported, so that simulated timers of a test do not stop the client.
+// The timer functions are imported rather than global, so that a test's fake timers do not freeze the client.
 import { setImmediate, setInterval, setTimeout } from 'node:timers'
 import { connect as connectTls } from 'node:tls'
 import type { TlsConnector } from './security/tls.ts'
 import { describeThrown } from './thrown.ts'
 import type { ClientSocket, ClientTimer, ClientWorld, SocketHandler } from './world.ts'
 
-/** Detects a dead broker, even if no request is in flight. */
+/** The TCP keep-alive delay, which detects a dead broker even if no request is in flight. */
 const KEEP_ALIVE_MS = 30_000
 
 /** The production `ClientWorld`: the process that the client runs in. No other file of the client may use clocks, timers or sockets. */
@@ -39,7 +39,7 @@ export const PROCESS: ClientWorld = {
 /** Starts connecting to a broker, and calls `onConnect` when the stream is ready for requests. */
 export type CreateSocket = (broker: { readonly host: string; readonly port: number }, onConnect: () => void) => Duplex
 
-/** The same world, except that the application opens the connections. */
+/** Returns the production `ClientWorld`, but with connections that the application opens. */
 export function withCustomSockets(createSocket: CreateSocket): ClientWorld {
   const open = ({ host, port }: Address, handler: SocketHandler): Duplex => {
     try {
@@ -53,7 +53,7 @@ export function withCustomSockets(createSocket: CreateSocket): ClientWorld {
     connect: (to, _tls, handler) => {
       const socket = open(to, handler)
       socket.on('data', (chunk: Buffer) => handler.take(chunk))
-      // A stream may stay half open.
+      // Destroy the stream when the peer ends it, because a custom stream may otherwise stay half open.
       socket.on('end', () => socket.destroy())
       return new ProcessSocket(socket, handler)
     },
@@ -74,7 +74,8 @@ function openSocket({ host, port }: Address, tls: TlsConnector | null, handler: 
     },
   }
   const socket = tls === null ? connect(options) : connectTls({ ...options, ...tls.to({ host, port }) })
-  // Before it is connected, an option that the system rejects would fail the connection, as under Wine.
+  // Enable keep-alive only after connecting. If the system rejects the option, as Wine does, setting it earlier would
+  // fail the connection.
   socket.once('connect', () => socket.setKeepAlive(true, KEEP_ALIVE_MS))
   socket.once(tls === null ? 'connect' : 'secureConnect', () => handler.opened())
   return socket
@@ -123,7 +124,10 @@ interface SocketHandle {
   readonly reset?: unknown
 }
 
-/** Node's `resetAndDestroy` throws for a TLS socket, so this uses the TCP handle. Other streams close as usual. */
+/**
+ * Makes a socket send a TCP reset when it closes. It uses the TCP handle, because Node's `resetAndDestroy` throws for
+ * TLS sockets. Other streams close as usual.
+ */
 function resetOnClose(socket: Duplex): void {
   const handle = (Reflect.get(socket, '_handle') ?? {}) as SocketHandle
   const tcp = (Reflect.get(handle, '_parent') ?? handle) as SocketHandle

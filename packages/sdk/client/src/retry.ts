@@ -10,9 +10,9 @@ export interface BackoffPolicy {
 
 export interface RetryPolicy extends BackoffPolicy {
   readonly world: ClientWorld
-  /** No attempt begins later than this after the first one. */
+  /** The time limit for starting retries, measured from the first attempt. */
   readonly timeoutMs: number
-  /** The option with the timeout, for the message of `TimeoutError`. Default `retryTimeoutMs`. */
+  /** The name of the timeout option to mention in a `TimeoutError`. Default `retryTimeoutMs`. */
   readonly setting?: string
   /** Aborts the retries with `ClosedError`. */
   readonly signal: AbortSignal
@@ -52,7 +52,7 @@ export async function withRetries<T>(
 /** The limits for awaiting a promise. */
 export interface DeadlineOptions {
   readonly world: ClientWorld
-  /** In milliseconds of the client's clock. */
+  /** The deadline, in milliseconds on the client's clock. */
   readonly deadline: number
   readonly signal: AbortSignal
   /** The message of the `TimeoutError`. */
@@ -88,7 +88,7 @@ function timeoutError(what: string, { timeoutMs, setting = 'retryTimeoutMs' }: R
   return timeoutAfter(`${what}: did not succeed within ${timeoutMs} ms (${setting})`, last)
 }
 
-/** A timeout with the message and the fix of the last attempt's error, if there was one. */
+/** Builds a `TimeoutError` that includes the message and `fix` of the last attempt's error, if any. */
 export function timeoutAfter(problem: string, last: Error | null): TimeoutError {
   if (last === null) return new TimeoutError(problem)
   const error = new TimeoutError(`${problem}; last error: ${last.message}`)

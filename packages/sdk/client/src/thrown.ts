@@ -4,11 +4,14 @@ import { inspect } from 'node:util'
 export interface ThrownText {
   readonly name: string
   readonly message: string
-  /** Empty if there is none. */
+  /** The stack trace, or an empty string if there is none. */
   readonly stack: string
 }
 
-/** Never throws. An application can throw any value, and `Object.assign(error, body)` can put any value into an error's fields. */
+/**
+ * Converts any thrown value to text, and never throws. Even an error's fields can hold any type, for example after
+ * `Object.assign(error, body)`.
+ */
 export function describeThrown(thrown: unknown): ThrownText {
   if (!(thrown instanceof Error)) return { name: typeof thrown, message: readText(() => thrown), stack: '' }
   return {

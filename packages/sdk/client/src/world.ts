@@ -2,24 +2,27 @@ import { type Address, type Codec, runStepsAsync } from '@millrace/base'
 import type { TlsConnector } from './security/tls.ts'
 
 /**
- * The environment of a client: clocks, timers, random numbers and sockets. Each client has its own, and touches nothing else, so that a simulator can
- * run it on virtual time.
+ * A client's environment: clocks, timers, random numbers and sockets. The client accesses the outside world only
+ * through this interface, so a simulator can run it in virtual time.
  */
 export interface ClientWorld {
-  /** The principal of all connections, if it does not come from the client's credentials, as inside a node. It is used only in messages. */
+  /** The principal to name in messages when it does not come from credentials, as for a client inside a node. */
   readonly principal?: string | undefined
-  /** Worlds that belong to the same process have the same object here. By default, each world is its own process. */
+  /** An identity token shared by all worlds of one process. By default, each world counts as a separate process. */
   readonly process?: object
-  /** Milliseconds of a monotonic clock. */
+  /** The current time on a monotonic clock, in milliseconds. */
   now(): number
   /** Milliseconds since the Unix epoch. */
   wallMs(): number
-  /** At least 0 and below 1. */
+  /** Returns a random number in [0, 1). */
   random(): number
   uuid(): string
-  /** Runs once after this time; `Infinity` is as long as a timer can wait. Keeps the process running unless `unref` is called. */
+  /**
+   * Calls `run` once after `ms`. `Infinity` means the longest possible delay. The timer keeps the process alive unless
+   * `unref` is called.
+   */
   after(ms: number, run: () => void): ClientTimer
-  /** Runs repeatedly. */
+  /** Calls `run` every `ms` milliseconds. */
   every(ms: number, run: () => void): ClientTimer
   /** Runs after pending I/O has been processed. */
   afterReading(run: () => void): ClientTimer
@@ -33,7 +36,7 @@ export interface ClientWorld {
 
 export interface ClientTimer {
   cancel(): void
-  /** The process may exit before this timer fires. */
+  /** Allows the process to exit before this timer fires. */
   unref(): this
 }
 
@@ -45,11 +48,11 @@ export interface ClientSocket {
 }
 
 export interface SocketHandler {
-  /** The memory for the next bytes, so that they are not copied. */
+  /** Returns the buffer into which the socket should read next, which avoids a copy. */
   room(): Buffer
-  /** Bytes have arrived in this memory. */
+  /** Called with the bytes that the socket has read. */
   take(chunk: Buffer): void
-  /** Connected, and the TLS handshake, if any, is complete. */
+  /** Called when the connection is established and any TLS handshake is complete. */
   opened(): void
   failed(error: Error): void
   closed(): void
@@ -80,7 +83,7 @@ export function afterPendingIo(
   return world.after(ms, () => world.afterReading(callback))
 }
 
-/** Runs each step in a turn of the event loop of its own, the first one at once. */
+/** Runs the first step immediately, and each further step in a separate event loop turn. */
 export function inTurns<T>(world: Pick<ClientWorld, 'afterReading'>, steps: Iterator<void, T>): Promise<T> {
   return runStepsAsync(steps, () => new Promise((resolve) => void world.afterReading(resolve)))
 }

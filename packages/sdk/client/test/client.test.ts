@@ -22,7 +22,7 @@ afterEach(() => {
   process.off('unhandledRejection', note)
 })
 
-/** Node reports a rejection after the microtasks of the turn in which it happened. */
+/** Returns the unhandled rejections after a short wait, because Node reports them only once the microtasks have run. */
 async function rejections(): Promise<readonly unknown[]> {
   await new Promise((resolve) => setTimeout(resolve, 20))
   return unhandled

@@ -6,7 +6,7 @@ import { within } from './promises.ts'
 
 const TOPIC = 'orders'
 
-/** A program may begin an orderly end, and then be told to end now. */
+/** An application may begin a graceful shutdown, and then be told to stop immediately. */
 describe('a close that was begun without a limit ends in time when it is called again with one', () => {
   it('of a producer whose broker does not answer', async () => {
     await using cluster = await FakeCluster.with(TOPIC)

@@ -44,7 +44,7 @@ export function fetched(
   }
 }
 
-/** An answer for every partition of a Produce request. */
+/** Builds a Produce response by calling `answer` for every partition of the request. */
 export function answerAll(
   request: ProduceRequest,
   answer: (topic: string, index: number, records: Uint8Array) => ReturnType<typeof produced>,

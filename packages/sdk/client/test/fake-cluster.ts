@@ -30,7 +30,10 @@ import type { ClientWorld } from '../src/world.ts'
 import { fetched, produced, recordsOf, versions } from './fake-answers.ts'
 import { FakeTime } from './fake-time.ts'
 
-/** The result of a script for a request: an answer, raw bytes, the end of the connection, no answer, or `pass` to let the next script decide. */
+/**
+ * How a script handles a request: with a response, raw bytes, a closed connection or silence. `pass` defers to the next
+ * script.
+ */
 export type Reply<R> = R | Buffer | 'close' | 'half-close' | 'silence' | 'pass'
 
 export interface Asked<Q> {
@@ -57,13 +60,13 @@ type MetadataTopic = MetadataResponse['topics'][number]
 
 const MAX_FRAME = 200 * 1024 * 1024
 
-/** Brokers on real sockets with simple logs. A test can replace their answers to any request. */
+/** Fake brokers with real sockets and simple logs. A test can script their response to any request. */
 export class FakeCluster implements AsyncDisposable {
   readonly topics = new Map<string, FakeTopic>()
   /** Every request with the API's name and the broker's id, in the order of arrival. */
   readonly seen: { readonly api: string; readonly broker: number; readonly request: unknown }[] = []
   readonly ports: number[] = []
-  /** The time of the clients. */
+  /** The clock that this cluster's clients use. */
   readonly time = new FakeTime()
   controller = 1
   /** Finalized features with their levels, such as `transaction.version`. */
@@ -89,14 +92,14 @@ export class FakeCluster implements AsyncDisposable {
     return cluster
   }
 
-  /** A cluster with one topic. */
+  /** Starts a cluster with one topic. */
   static async with(topic: string, partitions = 1, brokers = 1): Promise<FakeCluster> {
     const cluster = await FakeCluster.start(brokers)
     cluster.topic(topic, partitions)
     return cluster
   }
 
-  /** A client that is closed with the cluster. `clocks` replace those of `time` for it alone. */
+  /** Creates a client that is closed with the cluster. `clocks` overrides the shared `time` for this client only. */
   client(
     options: Partial<ClientOptions> = {},
     clocks: Partial<Pick<ClientWorld, 'now' | 'wallMs' | 'warn'>> = {},
@@ -127,10 +130,10 @@ export class FakeCluster implements AsyncDisposable {
     this.scripts.push({ key: api.key, script: script as Script, left: times })
   }
 
-  /** Changes what the answers to the next `times` requests for metadata say about each topic. */
+  /** Applies `change` to each topic in the next `times` metadata responses. */
   alterTopics(change: (topic: MetadataTopic) => Partial<MetadataTopic>, times = 1): void {
     const answer = ({ request }: Asked<MetadataRequest>): MetadataResponse => {
-      // A request for the brokers alone does not count.
+      // A request without topics does not count toward `times`.
       if (request.topics?.length === 0 && Number.isFinite(times)) this.script(MetadataApi, answer)
       const honest = this.metadata(request)
       return { ...honest, topics: honest.topics.map((topic) => ({ ...topic, ...change(topic) })) }
@@ -153,7 +156,6 @@ export class FakeCluster implements AsyncDisposable {
     )
   }
 
-  /** Removes all scripts. */
   forgetScripts(): void {
     this.scripts.length = 0
   }
@@ -185,7 +187,7 @@ export class FakeCluster implements AsyncDisposable {
     return offset
   }
 
-  /** Appends a record for each value, in batches of their own. */
+  /** Appends each value as a single-record batch. */
   write(topic: string, partition: number, ...values: readonly (string | null)[]): void {
     for (const value of values) {
       const record = { timestamp: 7, key: null, value: value === null ? null : Buffer.from(value) }
@@ -247,7 +249,7 @@ export class FakeCluster implements AsyncDisposable {
     else socket.write(Buffer.concat(encodeResponse(api, apiVersion, correlationId, reply)))
   }
 
-  /** Later versions name topics by their ids. */
+  /** Fills in the topic names, because newer Produce versions send only topic IDs. */
   private withNames(request: ProduceRequest): ProduceRequest {
     const nameOf = (id: string): string => [...this.topics].find(([, { topicId }]) => topicId === id)?.[0] ?? ''
     const topicData = request.topicData.map((topic) => ({ ...topic, name: topic.name || nameOf(topic.topicId) }))
@@ -347,7 +349,7 @@ export class FakeCluster implements AsyncDisposable {
       topic,
       topicId,
       partitions: partitions.map(({ partition, fetchOffset, currentLeaderEpoch, partitionMaxBytes }) => {
-        // Later versions name the topic by its id.
+        // Newer request versions identify the topic by ID and leave its name empty.
         const known =
           topic === '' ? [...this.topics.values()].find((one) => one.topicId === topicId) : this.topics.get(topic)
         if (known === undefined && topic === '') return fetched(partition, ErrorCode.UNKNOWN_TOPIC_ID)

@@ -5,7 +5,10 @@ import { TICK_MS } from './promises.ts'
 
 const SPEED = 10
 
-/** The monotonic clock of clients and their timeouts: real time, and what the test has skipped. The wall clock and intervals stay real. */
+/**
+ * A monotonic clock for clients and their timeouts that a test can skip forward. The wall clock and intervals stay
+ * real.
+ */
 export class FakeTime {
   readonly world: ClientWorld = { ...PROCESS, now: () => this.now(), after: (ms, run) => this.after(ms, run) }
   private skippedMs = 0
@@ -25,8 +28,8 @@ export class FakeTime {
   }
 
   /**
-   * Lets time pass ten times as fast from now on, so `within(100, …)` allows a second. Time is skipped in ticks of the event loop, so that a process
-   * that is not scheduled skips none.
+   * Makes time pass ten times as fast, so `within(100, …)` allows one second of client time. Time is skipped on event
+   * loop ticks, so none is skipped while the process is descheduled.
    */
   hurry(): void {
     this.ticker ??= setInterval(() => this.skip((SPEED - 1) * TICK_MS), TICK_MS)

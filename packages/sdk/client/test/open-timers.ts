@@ -1,7 +1,7 @@
 import { PROCESS } from '../src/process-world.ts'
 import type { ClientTimer, ClientWorld } from '../src/world.ts'
 
-/** The world of this process, which knows the timers that have neither run nor been cancelled. */
+/** Wraps the real `ClientWorld` to track the timers that have neither fired nor been cancelled. */
 export function watchedWorld(): ClientWorld & { readonly timers: ReadonlySet<ClientTimer> } {
   const timers = new Set<ClientTimer>()
   const watched = (set: (ended: () => void) => ClientTimer): ClientTimer => {

@@ -3,7 +3,10 @@ import type { KafkaError } from '../src/index.ts'
 
 export const TICK_MS = 5
 
-/** Rejects if the promise takes longer than this. It counts ticks, not time, so that a busy machine does not let tests fail. */
+/**
+ * Rejects if the promise takes longer than `ms`. It counts timer ticks rather than time, so a busy machine does not
+ * fail tests.
+ */
 export async function within<T>(ms: number, promised: Promise<T>): Promise<T> {
   const settled = promised.then(
     () => true,

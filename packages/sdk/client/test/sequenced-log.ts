@@ -26,7 +26,7 @@ export class SequencedLogs {
     this.cluster = cluster
   }
 
-  /** `refuses` returns an error for some partitions. */
+  /** Handles a Produce request. `refuses` is called for each partition, and can return an error to inject. */
   produce(request: ProduceRequest, refuses: () => ErrorCode = () => ErrorCode.NONE): ProduceResponse {
     return answerAll(request, (topic, index, records) => {
       const refused = refuses()

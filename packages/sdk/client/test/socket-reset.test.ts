@@ -20,7 +20,7 @@ it.each([false, true])('a socket can end with a TCP reset (TLS: %s)', async (isT
   const server = pair === null ? createServer(greet) : createTlsServer({ key: pair.key, cert: pair.certificate }, greet)
   const port = await listen(server)
   const [ended, closed] = [Promise.withResolvers<unknown>(), Promise.withResolvers<void>()]
-  // The relay sees how the TCP connection ends, which TLS would hide.
+  // A TCP relay observes how the connection ends, which the TLS layer would hide.
   const relay = createServer((peer) => {
     const upstream = connect(port, host)
     peer.pipe(upstream).pipe(peer)

@@ -11,12 +11,12 @@ import { within } from './promises.ts'
 const TOPIC = 'orders'
 const forever = Number.POSITIVE_INFINITY
 
-/** Longer than the millisecond after which Node ends a timer that is too long for it. */
+/** Long enough to notice a timer overflow: Node fires a timer after 1 ms if its delay is too large. */
 const A_WHILE_MS = 50
 
 const LINGER_MS = 3_600_000
 
-/** A world whose clock jumps over the time in which a batch waits for more records. */
+/** Returns a world whose clock skips a batch's linger time. */
 function hurriedWorld(): ClientWorld {
   let aheadMs = 0
   return {

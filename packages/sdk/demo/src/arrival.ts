@@ -3,15 +3,15 @@ import { type Position, SPEED } from './city.ts'
 import { distance } from './streets.ts'
 import { ARRIVALS, POSITIONS, type ServiceOptions } from './topics.ts'
 
-/** When the driver is at the rider, or both are at their destination. */
+/** The estimated time at which a driver reaches the rider or the destination. */
 export interface Arrival {
   readonly ride: string
   readonly hasRider: boolean
-  /** In milliseconds since 1970. */
+  /** The estimated time, in milliseconds since the Unix epoch. */
   readonly at: number
 }
 
-/** Riders are notified when the time changes by more than this. */
+/** Riders are notified again when the estimate changes by more than this. */
 const TOLERANCE_MS = 5_000
 
 /** Notifies riders of the estimated pickup time, and then of the arrival time. */
@@ -21,7 +21,8 @@ export async function arrival({ signal, onRead, ...connection }: ServiceOptions)
   const lastSent = new Map<string, Arrival>()
 
   const positions = client.consumer({ group: 'arrival', topics: [POSITIONS], value: json<Position>() })
-  // The positions of a driver are handled in order, but the messages to other riders are not awaited. After a crash some riders get a message twice.
+  // Each driver's positions are handled in order, and different drivers concurrently. After a crash, some riders get a
+  // message twice.
   await positions.run({ concurrency: 1_000, orderBy: 'key' }, async ({ value: position, timestamp }) => {
     if (position === null) return
     const next = estimateArrival(position, timestamp)

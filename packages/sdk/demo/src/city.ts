@@ -3,11 +3,11 @@ import { formatAddress, BLOCK, DISTRICTS, districtOf, distance, drive, LAST_STRE
 /** What a driver's phone sends every second. */
 export interface Position {
   readonly driver: string
-  /** Increases by one with each position of a driver, so that a lost one would be noticed. */
+  /** A sequence number per driver, used to detect lost positions. */
   readonly number: number
   readonly at: Point
   readonly district: string
-  /** Null while the driver is free. */
+  /** The current trip, or null while the driver is free. */
   readonly trip: Trip | null
 }
 
@@ -26,7 +26,7 @@ export interface RideRequest {
   readonly district: string
 }
 
-/** The response to a request. Without a free driver the rider asks again. */
+/** The response to a ride request. If no driver is free, the rider asks again. */
 export interface Answer {
   readonly ride: string
   readonly driver: string | null
@@ -38,7 +38,7 @@ interface Driver {
   goal: Point
   ride: Ride | null
   hasRider: boolean
-  /** The number of the last position. Each driver starts at a different one. */
+  /** The sequence number of the last position. Each driver starts from a different number. */
   number: number
 }
 
@@ -68,9 +68,9 @@ const MAX_WAITS = 200
 
 /** A city with drivers and riders. It has no clock and no I/O: the same seed and the same responses give the same city. */
 export class City {
-  /** How long the last riders waited until a driver was there, in seconds. */
+  /** The waiting times of recent riders until pickup, in seconds. */
   readonly waits: number[] = []
-  /** Duplicate responses to a request. */
+  /** The number of duplicate responses to ride requests. */
   repeatedAnswers = 0
   /** The last rider who was assigned a driver. */
   latest: RideRequest | null = null
@@ -94,7 +94,10 @@ export class City {
     for (const driver of this.inTurns) this.drivers.set(driver.name, driver)
   }
 
-  /** Advances by a tenth of a second, and returns what the phones send: a tenth of the drivers have moved for a second. */
+  /**
+   * Advances by a tenth of a second, and returns what the phones send. In each tick, a tenth of the drivers move one
+   * second's distance.
+   */
   tick(): { readonly positions: readonly Position[]; readonly requests: readonly RideRequest[] } {
     const positions: Position[] = []
     for (let at = this.now % TICKS; at < this.inTurns.length; at += TICKS)
@@ -103,7 +106,7 @@ export class City {
     return { positions, requests: [...this.repeatedRequests(), ...this.newRequests()] }
   }
 
-  /** Notifies the phones of the rider and the driver. Returns false if there is no ride now, and the rider asks again. */
+  /** Delivers a response to the rider and the driver. Returns false if it does not start a ride. */
   answer({ ride: name, driver: driverName }: Answer): boolean {
     const ride = this.rides.get(name)
     if (ride?.isAsked !== true) {
@@ -172,7 +175,7 @@ export class City {
     return requests
   }
 
-  /** Half of the riders are where a concert or a match has just ended. */
+  /** Creates a ride request. Half of the riders start in a hot spot, as if a concert or a match had just ended. */
   private newRequest(): RideRequest {
     let from = this.corner()
     if (this.randomInt(2) === 0) while (districtOf(from) !== this.rush) from = this.corner()
@@ -185,7 +188,7 @@ export class City {
     return { x: BLOCK * this.randomInt(LAST_STREET + 1), y: BLOCK * this.randomInt(LAST_STREET + 1) }
   }
 
-  /** Another corner. */
+  /** Returns a different street corner near the given point. */
   private cornerNear({ x, y }: Point): Point {
     const near = (metres: number): number => {
       const street = Math.round(metres / BLOCK) + this.randomInt(2 * FARTHEST_BLOCKS + 1) - FARTHEST_BLOCKS
@@ -202,7 +205,7 @@ export class City {
   }
 }
 
-/** The generator mulberry32: numbers from 0 to below 1. */
+/** The mulberry32 random number generator, which returns numbers in [0, 1). */
 function seededRandom(seed: number): () => number {
   let state = seed
   return () => {
@@ -213,7 +216,6 @@ function seededRandom(seed: number): () => number {
   }
 }
 
-/** Describes a rider's route. */
 export function describeRoute({ from, to }: RideRequest): string {
   return `${formatAddress(from)} → ${formatAddress(to)}`
 }

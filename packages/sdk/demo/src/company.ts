@@ -23,7 +23,7 @@ export interface CompanyOptions extends CityOptions, ConnectionOptions {
 export interface Summary {
   readonly positions: {
     readonly acknowledged: number
-    /** Since the last summary. */
+    /** The rate of acknowledged positions since the last summary. */
     readonly perSecond: number
     /** The maximum acknowledgement latency of a position since the last summary, in milliseconds. */
     readonly slowestMs: number
@@ -67,7 +67,7 @@ interface Running {
 const CLIENT_ID = 'millrace-demo'
 /** How long a summary waits for the cluster. */
 const LAG_TIMEOUT_MS = 900
-/** How long the groups may take at the end to read what is left. */
+/** How long the groups may take to read the remaining positions at shutdown. */
 const READING_MS = 20_000
 const POLL_INTERVAL_MS = 20
 /** How long the other services wait for the first ride. */
@@ -85,7 +85,7 @@ export class RideCompany {
   readonly tallies = { dispatch: new Tally(), arrival: new Tally(), surge: new Tally() }
   private readonly prices = new Map<string, Price>()
   private isClosing = false
-  /** What the last summary has counted. */
+  /** The time and the acknowledged count of the last summary. */
   private last = { at: performance.now(), acknowledged: 0 }
   private fail: (error: unknown) => void = () => undefined
 
@@ -107,7 +107,7 @@ export class RideCompany {
     this.client = client
     this.city = new City(options)
     this.failed = new Promise((_, reject) => (this.fail = reject))
-    // Callers that await it still get the error.
+    // Prevent an unhandled rejection. Callers that await `failed` still get the error.
     this.failed.catch(() => undefined)
     const { city, deliveries } = this
     this.startReader('dispatch')
@@ -159,7 +159,7 @@ export class RideCompany {
     return partitions.reduce((total, { lag }) => total + (lag ?? 0), 0)
   }
 
-  /** The partitions of the positions, with their leaders and in-sync replicas. */
+  /** Returns the partitions of the positions topic, with their leaders and in-sync replicas. */
   async partitions(): Promise<readonly PartitionMetadata[]> {
     return (await this.client.admin.describeTopic(POSITIONS)).partitions
   }
@@ -198,7 +198,7 @@ export class RideCompany {
     await this.client.close()
   }
 
-  /** The first rider gets a driver sooner if the cluster has nothing else to do. */
+  /** Starts the remaining services after the first ride, so that their startup does not delay it. */
   private async startOthers(): Promise<void> {
     const latest = performance.now() + MAX_DELAY_MS
     while (this.city.latest === null && performance.now() < latest) await sleep(POLL_INTERVAL_MS)

@@ -8,7 +8,7 @@ export async function dispatch({ signal, onRead, ...connection }: ServiceOptions
   await using client = createClient({ ...connection, clientId: 'dispatch', signal })
   const drivers = new FreeDrivers()
 
-  // A position that is read twice does no harm.
+  // Positions need no transaction, because reading one twice is harmless.
   const positions = client.consumer({ group: 'dispatch', topics: [POSITIONS], value: json<Position>() })
   const following = positions.run(({ value: position, timestamp }) => {
     if (position === null) return
@@ -16,7 +16,7 @@ export async function dispatch({ signal, onRead, ...connection }: ServiceOptions
     onRead?.(position)
   })
 
-  // A request that is handled twice sends two drivers, so the response and the offsets are written in one transaction.
+  // Handling a request twice would send two drivers, so the response and the offsets are written in one transaction.
   const requests = client.consumer({ group: 'dispatch-requests', topics: [REQUESTS], value: json<RideRequest>() })
   const answers = client.producer({ transactionalId: 'dispatch-1', key: text, value: json<Answer>() })
   const answering = requests.runInTransactions(answers, (records, transaction) => {
@@ -28,7 +28,7 @@ export async function dispatch({ signal, onRead, ...connection }: ServiceOptions
   await Promise.all([following, answering])
 }
 
-/** A driver who has sent no position for this long may have gone home. */
+/** A driver who has sent no position for this long is considered offline. */
 const OLD_MS = 10_000
 /** For this long after an offer, positions may still report the driver as free. */
 const OFFER_MS = 5_000

@@ -12,11 +12,12 @@ export interface DriversOptions extends Omit<ServiceOptions, 'onRead'> {
 const TICK_MS = 1_000 / TICKS
 const MAX_DUE = 2 * TICKS
 
-/** The phones of the city. At shutdown they still wait for pending responses. */
+/** Simulates the phones of all drivers and riders. At shutdown, it waits for pending responses. */
 export async function drivers({ signal, city, onDelivery, ...connection }: DriversOptions): Promise<void> {
   await using client = createClient({ ...connection, clientId: 'drivers' })
   const positions = client.producer({ key: text, value: json<Position>(), onDelivery })
-  // Riders can wait for half a second, and dispatch needs one transaction for each batch. Without keys, a batch has the requests of all riders.
+  // Dispatch needs one transaction per batch, so make the batches large. Riders can wait half a second, and without
+  // keys all their requests share a batch.
   const requests = client.producer({ value: json<RideRequest>(), lingerMs: 500 })
   const answers = client.consumer({ assign: [{ topic: RIDES }], value: json<Answer>() })
 
@@ -24,7 +25,7 @@ export async function drivers({ signal, city, onDelivery, ...connection }: Drive
     try {
       await requests.send({ topic: REQUESTS, value: request })
     } catch {
-      // The rider sees that it did not work, and asks again.
+      // Treat a failed send as "no driver", so that the rider asks again.
       city.answer({ ride: request.ride, driver: null })
     }
   }
@@ -34,7 +35,7 @@ export async function drivers({ signal, city, onDelivery, ...connection }: Drive
     for await (const _ of setInterval(TICK_MS)) {
       if (signal.aborted && city.present.unanswered === 0) break
       if (signal.aborted) continue
-      // On a busy machine several ticks can be due. After a process pause the city does not catch up.
+      // Run all ticks that are due, which can be several on a busy machine. Do not catch up after a long process pause.
       const due = Math.floor((performance.now() - last) / TICK_MS)
       last = due > MAX_DUE ? performance.now() : last + due * TICK_MS
       for (let left = Math.min(due, MAX_DUE); left > 0; left--) {
@@ -42,7 +43,7 @@ export async function drivers({ signal, city, onDelivery, ...connection }: Drive
         for (const value of sent.positions) positions.write({ topic: POSITIONS, key: value.driver, value })
         for (const request of sent.requests) void ask(request)
       }
-      // While no broker responds, the producer's buffer fills up. Then the city pauses.
+      // Pause the simulation while the producer's buffer is full, which happens when no broker responds.
       if (!positions.writable) await positions.drained()
     }
     answers.close()

@@ -24,7 +24,7 @@ const QUIET_MS = 10_000
 /** Human-readable output. In a terminal the summary is updated in place, below the event lines. */
 export class TextReporter implements Reporter {
   private readonly output: NodeJS.WriteStream
-  /** The lines at the end that change. */
+  /** The number of summary lines at the bottom that the next update overwrites. */
   private changing = 0
   private writtenAt = performance.now()
 
@@ -55,7 +55,7 @@ export class TextReporter implements Reporter {
     this.write(totalLines(totals))
   }
 
-  /** Replaces the lines that change. */
+  /** Overwrites the previous summary with these lines. */
   private write(lines: readonly string[]): void {
     const erasure = this.changing === 0 ? '' : `\x1b[${this.changing}A\x1b[J`
     this.changing = 0

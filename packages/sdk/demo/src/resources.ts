@@ -13,10 +13,13 @@ const INTERNAL = [
   'surge-topology-offsets',
 ]
 const PARTITIONS = 6
-/** Old positions are of no use, and there are about 500 KB of them a second. */
+/** Retention is short, because old positions are useless and about 500 KB arrive per second. */
 const RETENTION = { 'retention.ms': '600000', 'segment.ms': '60000' }
 
-/** Creates the topics. Rejects if the cluster has any of them, or a group of the demo: they may belong to somebody else. */
+/**
+ * Creates the demo's topics. Rejects if any of its topics or groups already exists, because it may belong to someone
+ * else.
+ */
 export async function createTopics(admin: Admin): Promise<void> {
   const { topics, groups } = await existing(admin)
   const found = [...topics.map((name) => `topic ${name}`), ...groups.map((name) => `group ${name}`)]

@@ -1,9 +1,12 @@
 /** Metres from one street to the next, and from one avenue to the next. */
 export const BLOCK = 100
-/** Streets and avenues have the numbers from 0 to this one. */
+/** The highest street and avenue number. Numbering starts at 0. */
 export const LAST_STREET = 39
 
-/** A point in metres from the south-western corner of the city. It is on a street or an avenue, so at least one of the two is a multiple of `BLOCK`. */
+/**
+ * A point, in metres from the city's south-western corner. It lies on a street or an avenue, so at least one coordinate
+ * is a multiple of `BLOCK`.
+ */
 export interface Point {
   readonly x: number
   readonly y: number
@@ -34,7 +37,7 @@ export function distance(from: Point, to: Point): number {
 export function drive(from: Point, to: Point, metres: number): Point {
   let { x, y } = from
   for (let left = metres; left > 0 && (x !== to.x || y !== to.y);) {
-    // On an avenue between two streets, the car first reaches the next one.
+    // A car on an avenue between two streets must reach the next street before it can turn.
     const isOnAvenue = y % BLOCK !== 0
     const before = { x, y }
     if (x !== to.x && !isOnAvenue) x = towards(x, to.x, left)

@@ -12,7 +12,7 @@ export function summaryLines({ positions, rides, surge, lag }: Summary): readonl
   ]
 }
 
-/** The highest prices first. */
+/** Formats the districts with raised prices, highest first. */
 function surgeText(surge: Summary['surge']): string {
   const raised = Object.entries(surge).filter(([, factor]) => factor > 1)
   if (raised.length === 0) return 'normal prices in all districts'
@@ -20,7 +20,7 @@ function surgeText(surge: Summary['surge']): string {
   return sorted.map(([district, factor]) => `${district} × ${factor.toFixed(1)}`).join(', ')
 }
 
-/** What was counted, and whether anything is missing. */
+/** Formats the final totals, including whether any records are missing. */
 export function totalLines({ positions, read, rides, isComplete }: Totals): readonly string[] {
   const { acknowledged, failed } = positions
   const problems = [

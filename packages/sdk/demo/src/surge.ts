@@ -21,10 +21,10 @@ const WINDOW_SECONDS = 10
 const RIDE_WINDOWS = 6
 const HIGHEST_FACTOR = 3
 
-/** Where riders ask for more drivers than are free, rides cost more. */
+/** Builds the stream that raises prices in districts where demand exceeds the free drivers. */
 export function surgeApp(onRead: (position: Position) => void = () => undefined): App {
   const app = streams('surge', { idle: '2s' })
-  // A driver sends ten positions in a window, and one of them is counted.
+  // A driver sends ten positions per window, so count only one of them.
   const free = app
     .stream(POSITIONS, { value: json<Position>() })
     .peek(onRead)

@@ -1,7 +1,10 @@
 import type { DeliveryReport } from '@millrace/client'
 import type { Position } from './city.ts'
 
-/** Counts the positions that a group has read. Their sequence numbers identify duplicates: a driver's positions arrive in order. */
+/**
+ * Counts the positions that a group has read. Each driver's positions arrive in order, so sequence numbers reveal
+ * duplicates.
+ */
 export class Tally {
   /** Positions that were read at least once. */
   read = 0
@@ -37,7 +40,7 @@ export class Peak {
 /** Counts the positions that the cluster has acknowledged. */
 export class Deliveries {
   acknowledged = 0
-  /** Positions that were not acknowledged within two minutes, which may be in the topic or not. */
+  /** The number of positions that were not acknowledged within two minutes. They may or may not be in the topic. */
   failed = 0
   /** The maximum acknowledgement latency of a position in milliseconds, for the summary and for fault reports. */
   readonly slowestMs = { summary: new Peak(), fault: new Peak() }

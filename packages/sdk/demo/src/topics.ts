@@ -1,18 +1,17 @@
 import type { ConnectionOptions } from '@millrace/client'
 import type { Position } from './city.ts'
 
-/** What drivers send every second, by driver. */
+/** The topic of the positions that drivers send every second, keyed by driver. */
 export const POSITIONS = 'city.positions'
-/** What riders ask for. */
+/** The topic of ride requests. */
 export const REQUESTS = 'city.requests'
-/** The responses to riders and drivers, by ride. */
+/** The topic of responses to riders and drivers, keyed by ride. */
 export const RIDES = 'city.rides'
-/** When drivers and riders arrive, by ride. */
+/** The topic of estimated arrival times, keyed by ride. */
 export const ARRIVALS = 'city.arrivals'
-/** The price factors, by district. */
+/** The topic of price factors, keyed by district. */
 export const SURGE = 'city.surge'
 
-/** The options of each service. */
 export interface ServiceOptions extends ConnectionOptions {
   /** Stops the service when it is aborted. */
   readonly signal: AbortSignal

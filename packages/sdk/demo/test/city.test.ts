@@ -5,7 +5,7 @@ import { formatAddress, BLOCK, DISTRICTS, districtOf, distance, drive, LAST_STRE
 const DRIVERS = 100
 const SECONDS = 900
 
-/** Numbers that differ between seeds, but not between runs. */
+/** Returns a seeded random number generator. */
 function draws(seed: number): (randomInt: number) => number {
   let state = seed
   return (randomInt) => {
@@ -20,7 +20,7 @@ interface Simulation {
   readonly requests: readonly RideRequest[]
 }
 
-/** By default a quarter of an hour of a city whose requests are answered late, and often with drivers who are busy. */
+/** Simulates a city, by default for 15 minutes. Ride requests are answered late, and often with a busy driver. */
 function live(seed: number, seconds = SECONDS): Simulation {
   const city = new City({ drivers: DRIVERS, seed })
   const draw = draws(seed)
@@ -80,7 +80,7 @@ it.each(SEEDS)('drivers move along the streets without jumps, and number their p
 })
 
 it('the same seed and the same answers give the same city', () => {
-  // As text, because a comparison of so many objects takes seconds.
+  // Compare JSON text, because a deep comparison of so many objects takes seconds.
   const [first, again, other] = [7, 7, 8].map((seed) => {
     const { positions, requests } = live(seed, 300)
     return JSON.stringify({ positions, requests })

@@ -7,7 +7,7 @@ import { expect, it } from 'vitest'
 import { RideCompany } from '../src/company.ts'
 import { Tally } from '../src/tally.ts'
 
-/** Runs a small ride company, and fails with it. */
+/** Runs a test against a small ride company, and rejects if any of its services fails. */
 async function withCompany(cluster: TestCluster, use: (company: RideCompany) => Promise<void>): Promise<void> {
   const stateDir = await mkdtemp(join(tmpdir(), 'millrace-company-'))
   const company = await RideCompany.start({ ...cluster.connection, drivers: 100, seed: 1, stateDir })

@@ -8,7 +8,7 @@ import { drivers } from '../src/drivers.ts'
 import { surgeApp } from '../src/surge.ts'
 import { ARRIVALS, POSITIONS, REQUESTS, RIDES, SURGE } from '../src/topics.ts'
 
-/** A cluster of one node with the topics of the programs. */
+/** Starts a single-node cluster with the demo's topics. */
 function clusterOfCity(): Promise<TestCluster> {
   const topics = Object.fromEntries([POSITIONS, REQUESTS, RIDES, ARRIVALS].map((name) => [name, { partitions: 3 }]))
   return createTestCluster({ topics, timeoutMs: 60_000 })

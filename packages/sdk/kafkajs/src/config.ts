@@ -7,7 +7,7 @@ import { numberOption, type RetryOptions } from './retry.ts'
 import { type Mechanism, type SASLOptions, saslOptions } from './sasl.ts'
 import { defaultSocketFactory, type ISocketFactory, toCreateSocket } from './sockets.ts'
 
-/** Called before the first connection, and again after no broker could be reached. */
+/** Returns the broker addresses. Called before the first connection, and again if no broker is reachable. */
 export type BrokersFunction = () => Promise<string[]> | string[]
 
 /** The options of `new Kafka`. Times are milliseconds. */
@@ -38,13 +38,19 @@ export interface KafkaConfig {
   logLevel?: logLevel
   /** Creates the function that receives the log entries. Default: they are written to the console as JSON. */
   logCreator?: logCreator
-  /** For the client's own spans, unless a tracer has attached: the module `@opentelemetry/api`, or false for none. Default: the registered SDK. */
+  /**
+   * The `@opentelemetry/api` module for the client's built-in spans, or false to disable them. Ignored if a tracer
+   * already instruments this package. Default: the globally registered SDK.
+   */
   openTelemetry?: OpenTelemetryApi | false
 }
 
-/** Stands for no timeout. Sums of it still fit into the protocol's int32. */
+/** The value used for "no timeout". It is small enough that sums of timeouts still fit into an int32. */
 const WEEK_MS = 604_800_000
-/** kafkajs never interrupts an authentication, so working applications have timeouts that their token providers exceed. */
+/**
+ * The minimum authentication timeout. KafkaJS never interrupts an authentication, so existing applications may set a
+ * timeout that their token provider exceeds.
+ */
 const MIN_AUTHENTICATION_MS = 10_000
 
 function timeoutOption(name: string, value: number | undefined, fallback: number): number {
@@ -98,7 +104,10 @@ function checkBrokers(brokers: string[]): readonly string[] {
   })
 }
 
-/** The client's `info` entries are routine, such as an idle connection that a broker has closed. */
+/**
+ * Adapts a KafkaJS logger. The native client's `info` entries, such as a closed idle connection, are routine and are
+ * logged as `debug`.
+ */
 function clientLogger(logger: Logger): ClientLogger {
   return {
     debug: (fields, message) => logger.debug(message, fields),

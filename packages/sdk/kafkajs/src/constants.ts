@@ -1,6 +1,7 @@
-// The numeric constants. Node cannot run enums from source, so only the published declarations, which are generated from these values, have them.
+// The numeric constants of KafkaJS. They are plain objects, because Node cannot run TypeScript enums from source. The
+// published declarations turn them into enums.
 
-/** A logger writes the entries up to its level. */
+/** The log levels. A logger writes the entries at or below its own level. */
 export const logLevel = { NOTHING: 0, ERROR: 1, WARN: 2, INFO: 4, DEBUG: 5 } as const
 export type logLevel = number
 
@@ -8,7 +9,7 @@ export type logLevel = number
 export const CompressionTypes = { None: 0, GZIP: 1, Snappy: 2, LZ4: 3, ZSTD: 4 } as const
 export type CompressionTypes = number
 
-/** What a setting belongs to. */
+/** The types of resources that have settings. */
 export const ConfigResourceTypes = { UNKNOWN: 0, TOPIC: 2, BROKER: 4, BROKER_LOGGER: 8 } as const
 export type ConfigResourceTypes = number
 

@@ -19,7 +19,7 @@ import {
 } from './errors.ts'
 import { timedOutRequest } from './request-events.ts'
 
-/** Kafka has renamed these codes. Applications compare `type` with the former names. */
+/** The old names of error codes that Kafka has renamed. Applications still compare `type` with them. */
 const FORMER_NAMES: Readonly<Partial<Record<number, string>>> = {
   [ErrorCode.UNKNOWN_SERVER_ERROR]: 'UNKNOWN',
   [ErrorCode.NOT_LEADER_OR_FOLLOWER]: 'NOT_LEADER_FOR_PARTITION',
@@ -28,7 +28,10 @@ const FORMER_NAMES: Readonly<Partial<Record<number, string>>> = {
   [ErrorCode.NOT_COORDINATOR]: 'NOT_COORDINATOR_FOR_GROUP',
 }
 
-/** The descriptions in Kafka's protocol guide that applications search for. Other codes keep the client's message, which is more specific. */
+/**
+ * The error texts from Kafka's protocol guide that applications match on. Other codes keep the native client's more
+ * specific message.
+ */
 const MESSAGES: Readonly<Partial<Record<number, string>>> = {
   [ErrorCode.OFFSET_OUT_OF_RANGE]: 'The requested offset is not within the range of offsets maintained by the server',
   [ErrorCode.UNKNOWN_TOPIC_OR_PARTITION]: 'This server does not host this topic-partition',
@@ -52,7 +55,7 @@ const RETRIABLE: ReadonlySet<number> = new Set([
 
 /** The error for one of Kafka's error codes. */
 export function protocolError(errorCode: number, message?: string): KafkaJSProtocolError {
-  // Brokers make the same substitution for the old request versions of kafkajs.
+  // Report PRODUCER_FENCED as INVALID_PRODUCER_EPOCH, as brokers do for the old request versions that KafkaJS uses.
   const code = errorCode === ErrorCode.PRODUCER_FENCED ? ErrorCode.INVALID_PRODUCER_EPOCH : errorCode
   const type = FORMER_NAMES[code] ?? errorName(code)
   return new KafkaJSProtocolError({
@@ -85,7 +88,10 @@ function translate(error: unknown): Error | null {
   return null
 }
 
-/** Applications search for a prefix such as `SASL SCRAM SHA512 authentication failed`. */
+/**
+ * Builds an authentication error with the prefix that applications match on, such as
+ * `SASL SCRAM SHA512 authentication failed`.
+ */
 function authenticationError({ message }: KafkaError): Error {
   const mechanism = / with (PLAIN|OAUTHBEARER|SCRAM-SHA-\d+)/.exec(message)?.[1]?.replace('-SHA-', ' SHA')
   return new KafkaJSSASLAuthenticationError(mechanism ? `SASL ${mechanism} authentication failed: ${message}` : message)

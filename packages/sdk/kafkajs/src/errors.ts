@@ -1,4 +1,4 @@
-// The error classes. Names are literals, because minifiers rename classes.
+// The KafkaJS error classes. Each `name` is a string literal, because minifiers rename classes.
 import type { PartitionMetadata } from './types.ts'
 
 /** A message, or an error whose message is reused. */
@@ -13,7 +13,7 @@ export interface KafkaJSErrorMetadata {
   topic?: string
   /** The partition of the failed call. `KafkaJSError` itself ignores it. */
   partitionId?: number
-  /** The metadata of that partition. `KafkaJSError` itself ignores it. */
+  /** The metadata of the failed call's partition. `KafkaJSError` itself ignores it. */
   metadata?: PartitionMetadata
 }
 
@@ -27,7 +27,7 @@ export class KafkaJSError extends Error {
   constructor(reason: Reason = '', { retriable = true, cause }: KafkaJSErrorMetadata = {}) {
     super(messageText(reason), { cause })
     this.retriable = retriable
-    // Applications log errors as JSON.
+    // Make `cause` enumerable, because applications log errors as JSON.
     Object.defineProperty(this, 'cause', { enumerable: true })
   }
 }
@@ -36,7 +36,7 @@ function messageText(reason: Reason): string {
   return typeof reason === 'string' ? reason : reason.message
 }
 
-/** Another attempt would fail in the same way. */
+/** An error that a retry would not fix. */
 export class KafkaJSNonRetriableError extends KafkaJSError {
   override name = 'KafkaJSNonRetriableError'
 
@@ -305,13 +305,14 @@ export class KafkaJSAggregateError extends Error {
   }
 }
 
-// The client handles the following conditions itself. The classes exist for applications that name them.
+// The following errors are never thrown, because the native client handles these conditions. They are exported for
+// applications that refer to them.
 
 export interface KafkaJSMemberIdRequiredMetadata {
   memberId: string
 }
 
-/** A member must join again with this id. */
+/** The coordinator requires a new member to rejoin with the member ID that it has assigned. */
 export class KafkaJSMemberIdRequired extends KafkaJSProtocolError {
   override name = 'KafkaJSMemberIdRequired'
   declare readonly memberId: string

@@ -2,7 +2,7 @@ import { KafkaJSNonRetriableError } from './errors.ts'
 import type { Logger } from './logger.ts'
 import type { Untyped } from './types.ts'
 
-/** What a listener receives. */
+/** The event object that a listener receives. */
 export interface InstrumentationEvent<Payload> {
   /** A sequence number. It is declared as a string, as in kafkajs. */
   id: string
@@ -28,7 +28,7 @@ export type RequestQueueSizeEvent = InstrumentationEvent<Peers & { queueSize: nu
 
 export type Role = 'producer' | 'consumer' | 'admin'
 
-/** The names of the events that all three objects have. */
+/** The names of the events that producers, consumers and admin clients all emit. */
 export type CommonEvents<R extends Role> = {
   CONNECT: `${R}.connect`
   DISCONNECT: `${R}.disconnect`
@@ -37,7 +37,7 @@ export type CommonEvents<R extends Role> = {
   REQUEST_QUEUE_SIZE: `${R}.network.request_queue_size`
 }
 
-/** The method `on` for those events. */
+/** The `on` overloads for the events in `CommonEvents`. */
 export interface CommonListeners<R extends Role> {
   /** Adds a listener for one of `events`, and returns a function that removes it. Its errors are only logged. */
   on(name: CommonEvents<R>['CONNECT' | 'DISCONNECT'], listener: (event: ConnectEvent) => void): () => void
@@ -66,7 +66,7 @@ export class Emitter {
   private readonly role: Role
   private readonly names: Readonly<Record<string, string>>
   private readonly logger: Logger
-  /** Replaced on each change, because a listener may add or remove listeners. */
+  /** The array is copied on each change, because a listener may add or remove listeners during an emit. */
   private subscriptions: readonly { readonly type: string; readonly listener: Listener }[] = []
 
   constructor(role: Role, names: Readonly<Record<string, string>>, logger: Logger) {

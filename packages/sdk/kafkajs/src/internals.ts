@@ -1,4 +1,5 @@
-// What applications import from files under `kafkajs/src/`, besides the public names. `scripts/kafkajs-layout.ts` writes those files.
+// The non-public names that applications import from `kafkajs/src/`. `scripts/kafkajs-layout.ts` generates the files at
+// those paths.
 import { murmur2 } from '@millrace/client'
 import { defaultSocketFactory, type ISocketFactory } from './sockets.ts'
 

@@ -9,11 +9,11 @@ import type { Producer, ProducerConfig } from './producer/types.ts'
 import type { KafkaContext } from './session.ts'
 import { TransactionOffsets } from './transaction-offsets.ts'
 
-// Not a private field, which would make the type nominal and reject the test doubles of applications.
+// A symbol key is used because a private field would make the type nominal and break applications' test doubles.
 const CONTEXT = Symbol('context')
 
 function context(kafka: Kafka): KafkaContext {
-  // Tracers replace the factory methods, on the prototype or in a subclass.
+  // Detect a tracer by its replacement of the factory methods, on the prototype or in a subclass.
   const hasTracer = kafka.producer !== OWN_FACTORY
   return { ...(Reflect.get(kafka, CONTEXT) as KafkaContext), hasTracer }
 }

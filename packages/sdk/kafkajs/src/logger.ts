@@ -3,7 +3,7 @@ import type { Untyped } from './types.ts'
 
 export interface LoggerEntryContent {
   readonly message: string
-  /** In ISO 8601 format. */
+  /** The time of the entry, in ISO 8601 format. */
   readonly timestamp: string
   [field: string]: Untyped
 }
@@ -16,13 +16,13 @@ export interface LogEntry {
   log: LoggerEntryContent
 }
 
-/** Called once for each `Kafka`. Returns the function that writes its entries. */
+/** Creates the function that writes log entries. Called once for each `Kafka` instance. */
 export type logCreator = (level: logLevel) => (entry: LogEntry) => void
 
 export type Logger = Record<'debug' | 'info' | 'warn' | 'error', (message: string, fields?: object) => void> & {
   /** A logger whose entries have this namespace. */
   namespace: (name: string, level?: logLevel) => Logger
-  /** Applies to all namespaces without a level of their own. */
+  /** Sets the level of all namespaces that have no level of their own. */
   setLogLevel: (level: logLevel) => void
 }
 

@@ -1,9 +1,13 @@
-// An automatic commit that overlaps the next batch must arrive before the offsets of that batch's transaction, or it would replace them.
+// Tracks automatic commits that overlap the next batch. That batch's transaction must wait for such a commit, which
+// could otherwise overwrite the transaction's offsets.
 
-/** The group of each commit in flight. It is shared by the process, because the producer may belong to another `Kafka`, as in NestJS. */
+/**
+ * Maps each commit in flight to its group. The map is process-wide, because the producer may belong to another `Kafka`
+ * instance, as in NestJS.
+ */
 const groups = new Map<Promise<void>, string>()
 
-/** `commit` must not reject. */
+/** Registers a commit in flight. `commit` must not reject. */
 export function trackOverlappingCommit(group: string, commit: Promise<void>): void {
   groups.set(commit, group)
   void commit.then(() => groups.delete(commit))

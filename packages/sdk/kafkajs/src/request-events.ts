@@ -30,7 +30,7 @@ function sentRequest(
 ): SentRequest {
   const sentAt = Date.now() - Math.round(durationMs)
   const apiName = api === 'FindCoordinator' ? 'GroupCoordinator' : api
-  // The client creates a request only when it can send it.
+  // `pendingDuration` is always 0, because the native client creates a request only when it can send it.
   return {
     broker,
     clientId,

@@ -9,7 +9,7 @@ export interface RetryOptions {
   initialRetryTime?: number
   /** The growth of the backoff with each retry. Default 2. */
   multiplier?: number
-  /** The jitter, as a share of the backoff. Default 0.2. */
+  /** The jitter, as a fraction of the backoff. Default 0.2. */
   factor?: number
   /** The longest backoff between two retries, in milliseconds. Default 30000. */
   maxRetryTime?: number
@@ -22,7 +22,7 @@ const DEFAULTS = { retries: 5, initialRetryTime: 300, multiplier: 2, factor: 0.2
 /** `RetryOptions` with their defaults. */
 export type Retry = Readonly<typeof DEFAULTS & Pick<RetryOptions, 'restartOnFailure'>>
 
-/** Later options override earlier ones. */
+/** Merges retry options with the defaults. Later layers override earlier ones. */
 export function resolveRetry(...layers: readonly (RetryOptions | undefined)[]): Retry {
   const given = layers.flatMap((layer) => Object.entries(layer ?? {})).filter(([, value]) => value !== undefined)
   const retry = { ...DEFAULTS, ...Object.fromEntries(given) }

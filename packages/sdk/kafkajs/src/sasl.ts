@@ -107,7 +107,7 @@ export function saslOptions(given: SASLOptions | Mechanism, rootLogger: Logger):
     throw new KafkaJSSASLAuthenticationError(
       `sasl.mechanism ${given.mechanism} is not built in, so it requires sasl.authenticationProvider`,
     )
-  // Read for each authentication, because applications rotate credentials by changing the object.
+  // The credentials are reread for each authentication, because applications rotate them by mutating this object.
   const sasl = requireFields(given as SASLMechanismOptions<'plain'>, 'username', 'password')
   if (mechanism === 'PLAIN' && sasl.authorizationIdentity)
     return singleMessage(mechanism, () => [sasl.authorizationIdentity, sasl.username, sasl.password])
@@ -135,7 +135,7 @@ function singleMessage(mechanism: string, fields: () => readonly (string | undef
   })
 }
 
-/** RFC 7628. Unlike in the client's own mechanism, the extensions come with each token. */
+/** SASL/OAUTHBEARER (RFC 7628). Unlike the native mechanism, it takes the extensions from each token. */
 async function* tokenExchange(
   sasl: SASLMechanismOptions<'oauthbearer'> & { authorizationIdentity?: string },
 ): SaslExchange {
@@ -152,7 +152,9 @@ interface Round {
   readonly respond: (challenge: Uint8Array) => void
 }
 
-/** A provider calls a function for each round trip, whereas the client pulls the messages from a generator. */
+/**
+ * Adapts a KafkaJS authentication provider, which calls a function per round trip, to the native client's generator.
+ */
 async function* providerExchange(
   sasl: Mechanism,
   broker: Omit<AuthenticationProviderArgs, 'saslAuthenticate'>,

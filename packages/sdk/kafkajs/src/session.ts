@@ -15,20 +15,23 @@ export interface KafkaContext {
   readonly config: KafkaConfig
   readonly logger: Logger
   readonly transactionOffsets: TransactionOffsets
-  /** Whether a tracer instruments the object. */
+  /** Whether an external tracer instruments the producer, consumer or admin client. */
   readonly hasTracer?: boolean
 }
 
 export interface SessionOptions {
   readonly role: Role
-  /** The names of all events of the object. Default: the common ones. */
+  /** The event names that listeners may subscribe to. Default: `CommonEvents`. */
   readonly events?: Readonly<Record<string, string>>
   readonly retry?: RetryOptions | undefined
   readonly metadataMaxAge?: number | undefined
   readonly rackId?: string | undefined
 }
 
-/** Lookups need some retries even on a healthy cluster, for example while it creates a topic or loads a coordinator. */
+/**
+ * The minimum retry timeout. Lookups need retries even on a healthy cluster, such as while a topic is created or a
+ * coordinator loads.
+ */
 const MIN_RETRY_MS = 3_000
 const NAMESPACES = { producer: 'Producer', consumer: 'Consumer', admin: 'Admin' }
 
@@ -40,7 +43,7 @@ export class Session {
   private readonly context: KafkaContext
   private readonly options: SessionOptions
   private current: Client | null = null
-  /** How many connections the client had lost when it last reached the cluster; null while disconnected. */
+  /** The `connectionsLost` metric when the cluster was last reached, or null while disconnected. */
   private lostAtConnect: number | null = null
   /** Ends the retries of `connect`. */
   private disconnecting = new AbortController()
@@ -54,7 +57,7 @@ export class Session {
     this.retry = resolveRetry(context.config.retry, options.retry)
   }
 
-  /** Created on first use, and again after `disconnect`. */
+  /** The native client, which is created on first use and again after `disconnect`. */
   get client(): Client {
     return (this.current ??= this.createClient())
   }
@@ -67,7 +70,10 @@ export class Session {
     return this.lostAtConnect !== null
   }
 
-  /** Applications call it before every send, and as a health check. So it sends another request only after a connection was lost. */
+  /**
+   * Connects to the cluster. Repeated calls send a request only if a connection was lost, because applications call
+   * this before every send and as a health check.
+   */
   async connect(): Promise<void> {
     if (this.lostAtConnect !== this.client.metrics().connectionsLost) await this.reachCluster()
     this.emitter.emit(`${this.options.role}.connect`)
@@ -92,7 +98,7 @@ export class Session {
     }
   }
 
-  /** Translates the error of a call. The client reports a retriable one only after its retries have failed. */
+  /** Translates a call's error. A retriable error means that the native client has exhausted its retries. */
   failure(error: unknown): Error {
     const translated = toKafkaJSError(error)
     if (translated === error || !(translated instanceof KafkaJSError && translated.retriable)) return translated
@@ -114,7 +120,7 @@ export class Session {
         const backoffMs = retryTime(retry, retryCount)
         this.logger.error(`Failed to connect: ${message}`, { retryCount, retryTime: backoffMs })
         if (!retriable || retryCount >= retry.retries) throw this.failure(error)
-        // A signal of its own, because Node warns about many listeners on one.
+        // Use a derived signal, because Node warns when one signal has many listeners.
         await sleep(backoffMs, undefined, { signal: AbortSignal.any([signal]) }).catch(() => undefined)
       }
     }
@@ -129,7 +135,7 @@ export class Session {
       return createClient({
         ...shared,
         retryTimeoutMs: Math.max(MIN_RETRY_MS, retryBudgetMs(this.retry)),
-        // The client also refreshes at this interval while it is idle.
+        // Enforce a minimum, because the native client refreshes at this interval even while idle.
         metadataMaxAgeMs: Math.max(100, numberOption('metadataMaxAge', metadataMaxAge, 300_000)),
         rack: rackId || undefined,
         onRequest: requestListener(this.emitter, role, shared.clientId),

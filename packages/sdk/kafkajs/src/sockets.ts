@@ -16,7 +16,7 @@ export type ISocketFactory = (target: ISocketFactoryArgs) => Socket
 
 const KEEP_ALIVE_MS = 30_000
 
-/** Passes `ssl` to Node unchanged, because applications use more of its options than the client's `tls` has. */
+/** Passes `ssl` directly to Node, because applications use TLS options that the native client's `tls` lacks. */
 export const defaultSocketFactory: ISocketFactory = ({ host, port, ssl, onConnect }) => {
   // SNI does not allow an IP address.
   const sni = isIP(host) === 0 && { servername: host }
@@ -27,7 +27,7 @@ export const defaultSocketFactory: ISocketFactory = ({ host, port, ssl, onConnec
 export function toCreateSocket(factory: ISocketFactory, ssl: ConnectionOptions | boolean | null): CreateSocket {
   return (broker, onConnect) => {
     const socket = factory({ ...broker, ssl: ssl as ConnectionOptions, onConnect })
-    // A tunnel may be a plain stream.
+    // A tunnel may be a plain stream without `setNoDelay`.
     socket.setNoDelay?.(true)
     return socket
   }

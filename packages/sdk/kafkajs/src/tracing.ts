@@ -1,5 +1,8 @@
-// Tracers attach by patching `require`, which misses `import()`, bundles and pnpm's aliases. The client's own spans serve then. They use the SDK that the
-// application has registered globally, which is how all copies of `@opentelemetry/api` 1.x find it: a bundle could not load that package.
+// Falls back to the native client's spans when no tracer has attached. Tracers patch `require`, so they miss
+// `import()`, bundles and pnpm aliases.
+//
+// A bundle cannot load `@opentelemetry/api`, so the SDK is read from the global registry that all 1.x copies of that
+// package share.
 import type { OpenTelemetryApi } from '@millrace/client'
 
 const REGISTRY = Symbol.for('opentelemetry.js.api.1')

@@ -1,7 +1,7 @@
 import { getOrInsert } from '@millrace/base'
 import type { NewOffset } from '@millrace/client'
 
-/** What the transactions of one `Kafka` have committed, so that `uncommittedOffsets()` of its consumers can leave it out. */
+/** The offsets that a `Kafka` instance's transactions have committed, so that `uncommittedOffsets()` can omit them. */
 export class TransactionOffsets {
   private readonly byGroup = new Map<string, Map<string, number>>()
 
@@ -14,7 +14,10 @@ export class TransactionOffsets {
     return this.byGroup.get(group)?.get(`${topic}/${partition}`) === offset
   }
 
-  /** Call it whenever other commits may have replaced them. Forgetting is safe: an offset is merely committed again. */
+  /**
+   * Forgets a group's offsets when other commits may have overwritten them. At worst, an offset is then committed
+   * twice.
+   */
   forget(group: string): void {
     this.byGroup.delete(group)
   }

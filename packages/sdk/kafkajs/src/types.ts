@@ -1,6 +1,6 @@
 // The types that producers, consumers and admin clients share.
 
-/** A value of the application, which it may use without narrowing. */
+/** An alias of `any`, for values that existing applications use without narrowing. */
 // oxlint-disable-next-line no-explicit-any -- existing programs rely on it
 export type Untyped = any
 
@@ -9,7 +9,7 @@ export type ValueOf<T> = T[keyof T]
 /** Forbids the properties that only `A` has. */
 export type Without<A, B> = Partial<Record<keyof Omit<A, keyof B>, never>>
 
-/** One of two objects, but no mixture of them. */
+/** Either `A` or `B`, but not a mix of their properties. */
 export type XOR<A, B> = (A & Without<B, A>) | (B & Without<A, B>)
 
 /** Record headers by name. A list stands for a repeated header. */
@@ -19,7 +19,7 @@ export interface IHeaders {
 
 /** A record to send. */
 export interface Message {
-  /** Null is a tombstone. */
+  /** The message's value, or null for a tombstone. */
   value: string | Buffer | null
   /** The key. By default, messages with the same key go to the same partition, and so keep their order. */
   key?: string | Buffer | null
@@ -35,7 +35,7 @@ export interface Message {
 export type PartitionMetadata = {
   partitionId: number
   partitionErrorCode: number
-  /** -1 if there is none. */
+  /** The leader's broker ID, or -1 if the partition has no leader. */
   leader: number
   replicas: number[]
   isr: number[]
@@ -45,7 +45,7 @@ export type PartitionMetadata = {
 
 export interface PartitionOffset {
   partition: number
-  /** A decimal integer. */
+  /** The offset as a decimal string. */
   offset: string
 }
 

@@ -49,7 +49,7 @@ const ERROR_FIELDS = [
   'partition',
 ]
 
-/** The result of a call, or the fields of its error that programs test. */
+/** Returns a call's result, or the fields of its error that applications check. */
 async function outcome(client: object, method: keyof Admin, args: readonly unknown[]): Promise<unknown> {
   try {
     return await (Reflect.get(client, method) as (...args: unknown[]) => Promise<unknown>)(...args)

@@ -111,7 +111,10 @@ describe('connect', () => {
   })
 })
 
-/** A connected producer with the default retries. The next connections fail, each after one of the times in `failuresMs`. */
+/**
+ * Returns a connected producer with default retries. Each entry of `failuresMs` makes one connection attempt fail after
+ * that time.
+ */
 async function withFaults(config: Partial<KafkaConfig> = {}, options?: ProducerConfig) {
   const faults = { skippedMs: 0, failuresMs: [] as number[] }
   const now = performance.now.bind(performance)

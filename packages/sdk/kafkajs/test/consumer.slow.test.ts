@@ -43,7 +43,10 @@ async function newTopic(length: number, partitions = 1): Promise<string> {
   return topic
 }
 
-/** A subscribed member of the group with the topic's name. `seen` has the offsets that `eachMessage` got. */
+/**
+ * Creates a subscribed consumer whose group is named after the topic. `seen` collects the offsets passed to
+ * `eachMessage`.
+ */
 async function member(topic: string, config: Partial<ConsumerConfig> = {}) {
   const consumer = new Kafka(connection).consumer({
     groupId: topic,
@@ -66,7 +69,7 @@ async function committed(group: string): Promise<number[]> {
   return (await client.admin.groups.offsets(group)).map(({ offset }) => offset)
 }
 
-// Consumers with few retries could not wait for the coordinator to load.
+// Load the coordinator first, because consumers with few retries would give up waiting for it.
 await committed('any')
 
 describe.concurrent('a consumer', { timeout: 60_000 }, () => {

@@ -17,7 +17,7 @@ test('a service is rolled from kafkajs and back under either leader, with TLS, S
   const crashes: Error[] = []
   const expected: string[] = []
 
-  /** Resolves with the function that stops the instance. */
+  /** Starts a service instance, and resolves with a function that stops it. */
   async function start(name: LibraryName): Promise<() => Promise<void>> {
     const kafka = createKafka(LIBRARIES[name], cluster, {
       ssl: { ca: cluster.ca as string },
@@ -40,7 +40,7 @@ test('a service is rolled from kafkajs and back under either leader, with TLS, S
     return stop
   }
 
-  /** Waits until these members share the partitions, and has each partition process an order. */
+  /** Waits until these members share the partitions, then processes one order in each partition. */
   async function processOrders(leader: LibraryName, ...followers: LibraryName[]): Promise<void> {
     const members = [leader, ...followers]
     const assigned = (name: LibraryName): number[] => joins.get(name)?.memberAssignment['orders'] ?? []
@@ -57,7 +57,7 @@ test('a service is rolled from kafkajs and back under either leader, with TLS, S
     await cluster.caughtUp('billing')
   }
 
-  // kafkajs reports a crash if the coordinator is still loading when it joins.
+  // Load the coordinator first, because KafkaJS reports a crash if it joins while the coordinator is loading.
   await cluster.client.admin.groups.offsets('billing')
   const stopOld = await start('kafkajs')
   await processOrders('kafkajs')

@@ -61,7 +61,7 @@ it('a delayed automatic commit does not undo the transaction of the next batch',
         if (offset === '0') return sockets.forEach(delayWrites)
         pause()
         await automatic
-        // The transaction's marker can arrive after the response.
+        // Poll, because the transaction marker can be written after the commit has returned.
         const check = async () =>
           expect(await cluster.client.admin.groups.offsets('billing')).toMatchObject([{ offset: 2 }])
         await vi.waitFor(check, 10_000).then(() => checked.resolve(), checked.reject)

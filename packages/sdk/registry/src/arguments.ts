@@ -9,20 +9,23 @@ import type { SchemaReference, SchemaType } from './schemas.ts'
 
 export interface SchemaRegistryOptions extends RegistryConnection {
   /**
-   * How the subject of a schema is named, in all formats that do not choose another way. Default `topic`, which gives
+   * The default strategy for naming a schema's subject, which each format can override. Default `topic`, which gives
    * names such as `orders-value`.
    */
   readonly subjectNameStrategy?: SubjectNameStrategy
 }
 
 export interface JsonTextOptions extends SchemaFormatOptions, Pick<AvroOptions, 'bytesWithLength'> {
-  /** The language of the schema. Default: that of each record or registered schema; for `schema` it is `AVRO`. */
+  /**
+   * The schema language. Defaults to `AVRO` if `schema` is given, and otherwise to that of each record or registered
+   * schema.
+   */
   readonly type?: SchemaType
-  /** The message of a Protobuf schema, as for `protobuf()`. */
+  /** The name of the Protobuf message, as in `protobuf()`. */
   readonly message?: string
   /**
-   * Whether decoding runs the regular expressions of a JSON schema, which can take exponential time. With false, the
-   * validation of a record ends at its first pattern, and the record is accepted. Encoding always runs them. Default true.
+   * Whether decoding checks a JSON schema's regular expressions, which can take exponential time. If false, a record is
+   * accepted as soon as its validation reaches a pattern. Encoding always checks them. Default true.
    */
   readonly checkPatterns?: boolean
 }
@@ -54,7 +57,7 @@ function isAuth(auth: unknown): boolean {
   return areSecrets && ['password,username', 'token'].includes(names.join())
 }
 
-/** Without these the registry would be accessed anonymously, or with other CAs. */
+/** Rejects unknown options that look security-related. Ignoring them could mean anonymous access or the wrong CAs. */
 function refusal(name: string, value: unknown): argument.Refusal | null {
   if (refusedSecurity(name, value) === null && !/auth|credential|token|connection$/i.test(name)) return null
   return {

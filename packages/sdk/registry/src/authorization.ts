@@ -1,8 +1,9 @@
-// A secret that cannot be obtained says nothing about a record. Every error here is retriable, because applications skip records for the others.
+// Every error in this file is retriable. Applications skip a record after a non-retriable error, but a missing secret
+// is not the record's fault.
 import { errorMessage, MillraceError, timerMs } from '@millrace/base'
 import type { RegistryAuth } from './registry-access.ts'
 
-/** What a header can hold. `fetch` rejects anything else with an error that quotes it. */
+/** The characters allowed in a header. For anything else, `fetch` would throw an error that quotes the secret. */
 const HEADER_TEXT = /^[\t -~\u0080-\u00ff]*$/
 
 /** The `Authorization` header of a request, if it has credentials. `what` is the prefix of an error message. */
@@ -22,7 +23,10 @@ export async function authorization(
   return { authorization: `Bearer ${token}` }
 }
 
-/** All callers that need a schema share one request, so a secret that never arrives would block them forever. */
+/**
+ * Fetches a secret with a timeout. Callers that need a schema share one request, so a hang would block them all
+ * forever.
+ */
 async function fetchSecret(secret: () => string | Promise<string>, what: string, timeoutMs: number): Promise<string> {
   const late = Promise.withResolvers<never>()
   const timer = setTimeout(() => {
@@ -56,7 +60,7 @@ async function callSecret(secret: () => unknown, what: string): Promise<string> 
   return value
 }
 
-/** Treated like a 401 of the registry: `isAuthorizationError` is true. */
+/** Builds an error that counts as an authorization error, like a 401 from the registry. */
 function credentialsError(message: string, options?: ErrorOptions): MillraceError {
   const fix = 'Correct the credentials: `connection` or `auth` of schemaRegistry.'
   const error = new MillraceError('CONFIG_INVALID', message, { ...options, retriable: true, fix })

@@ -4,13 +4,13 @@ import { SchemaError } from './errors.ts'
 import type { Decoder, Encoder } from './schema-format.ts'
 import { PREFIX_BYTES } from './wire-format.ts'
 
-/** Whether the schema itself is `bytes`, also as a decimal. */
+/** Whether the top-level type is `bytes`, including a decimal stored as bytes. */
 export function isBytes(type: Type): boolean {
   const { underlyingType = type } = type as Type & { readonly underlyingType?: Type }
   return underlyingType.typeName === 'bytes'
 }
 
-/** Confluent's serializers omit Avro's length prefix for such a value, because the record has a length. */
+/** Encodes a top-level `bytes` value without Avro's length prefix, as Confluent's serializers do. */
 export function encodingWithoutLength<T>(encode: Encoder<T>): Encoder<T> {
   return (value) => {
     const bytes = encode(value) as Buffer
@@ -19,7 +19,10 @@ export function encodingWithoutLength<T>(encode: Encoder<T>): Encoder<T> {
   }
 }
 
-/** Reads a value without a length prefix. Any bytes can begin like their own length, so a prefix is never inferred. */
+/**
+ * Decodes a top-level `bytes` value without a length prefix. A prefix cannot be auto-detected, because data can look
+ * like one.
+ */
 export function decodingWithoutLength<T>(decode: Decoder<T>, type: Type): Decoder<T> {
   const { precision } = type as Type & { readonly precision?: number }
   return (bytes) => {
@@ -38,7 +41,7 @@ function startsWithLength(value: Buffer): boolean {
   return length === value.length - end
 }
 
-/** The digits of a number in two's complement. */
+/** Counts the decimal digits of a two's complement integer. */
 function countDigits(bytes: Buffer): number {
   const number = BigInt.asIntN(8 * bytes.length, BigInt(`0x0${bytes.toString('hex')}`))
   return String(number < 0n ? -number : number).length

@@ -15,12 +15,12 @@ import { createUnion } from './avro-unions.ts'
 
 export type LogicalClass = new (schema: Schema, options?: object) => types.LogicalType
 
-/** Types for the logical types of Avro, by their names. */
+/** The avsc classes for Avro's logical types, by name. */
 export type LogicalTypes = Readonly<Record<string, LogicalClass>>
 
-/** What differs between the forms in which values are read. */
+/** Defines how Avro values are represented in JavaScript. */
 export interface AvroRepresentation {
-  /** Replace those of avsc. */
+  /** The types that replace avsc's built-in primitive types. */
   readonly primitives: ReadonlyMap<unknown, Type>
   readonly logicalTypes: LogicalTypes
   /** The methods that replace those of avsc's arrays and maps. */
@@ -82,7 +82,7 @@ export class AvroCompiler {
 
   private record(type: RecordType): Type {
     const record = createNamedType(this.avsc.types.RecordType.prototype, type, { _isError: type.type === 'error' })
-    // Records may be recursive.
+    // Register the record before compiling its fields, because it may refer to itself.
     this.compiled.set(type, record)
     const fields = type.fields.map(
       (field) => new RecordField(field, this.type(field.type), () => this.typeOfDefault(field.type)),
@@ -90,7 +90,9 @@ export class AvroCompiler {
     return Object.assign(record, recordMethods(record, fields))
   }
 
-  /** The type with floats that are read as doubles. */
+  /**
+   * Compiles the variant of a type that decodes defaults. It reads floats as doubles, to keep their declared digits.
+   */
   private typeOfDefault(type: AvroType): Type {
     if (this.ofDefaults === undefined) {
       const { avsc, representation } = this
@@ -118,7 +120,10 @@ export class AvroCompiler {
   }
 }
 
-/** avsc converts a value to check it as an int or a symbol, which throws for a bigint and for a record with a field `toString`. */
+/**
+ * Makes a type reject values of any other JavaScript type. avsc's int and enum checks coerce the value, which throws
+ * for a bigint or a record with a `toString` field.
+ */
 function onlyFor(kind: 'number' | 'string', type: Type): Type {
   const check: InnerType['_check'] = (value, flags, hook, path) => {
     if (typeof value === kind) return (type as InnerType)._check(value, flags, hook, path)
@@ -135,14 +140,14 @@ function writingAnyBytes(type: Type): Type {
   return Object.create(type, { _check: { value: check }, _write: { value: write } }) as Type
 }
 
-/** avsc writes a lone surrogate in a short string as invalid UTF-8. */
+/** Makes a string type replace lone surrogates, which avsc writes as invalid UTF-8 in short strings. */
 function writingUtf8(type: Type): Type {
   const write: InnerType['_write'] = (tap, value) =>
     (type as InnerType)._write(tap, typeof value === 'string' ? value.toWellFormed() : value)
   return Object.create(type, { _write: { value: write } }) as Type
 }
 
-/** Where avsc reads a long as a float or double, one below -2^52 loses its sign. */
+/** Fixes the promotion of a long to a float or double, in which avsc loses the sign of values below -2^52. */
 function readingLongs(type: Type): Type {
   type Reader = { _read(tap: object): unknown }
   const { _update } = type as unknown as { _update(this: Type, resolver: Reader, writer: Type): void }
@@ -153,7 +158,7 @@ function readingLongs(type: Type): Type {
   return Object.create(type, { _update: { value: update } }) as Type
 }
 
-/** Some applications write the digits of a decimal as a string. */
+/** Parses a decimal's precision or scale, which some applications declare as a string. */
 function toInteger(json: unknown): number | undefined {
   const value = unwrapNumber(json)
   return ['number', 'string'].includes(typeof value) && /^-?\d+$/.test(String(value)) ? Number(value) : undefined

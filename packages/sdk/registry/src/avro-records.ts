@@ -1,4 +1,5 @@
-// Replacements for avsc's record methods, which put unquoted names into code and validate every default first, and so reject schemas that registries accept.
+// Replacements for avsc's record methods. The originals put unquoted names into generated code and validate defaults
+// eagerly, so they reject schemas that registries accept.
 import { type AvroField, defaultBytes } from '@millrace/schema-model'
 import type * as Avsc from 'avsc'
 import { rememberFailure, createResolver, type ResolverOptions } from './avro-resolvers.ts'
@@ -30,7 +31,6 @@ export class RecordField {
   private known: Buffer | null | undefined
   private declared: Buffer | null | undefined
 
-  /** `typeOfDefault` reads floats as doubles. */
   constructor(field: AvroField, type: Type, typeOfDefault: () => Type) {
     this.typeOfDefault = typeOfDefault
     this.field = field
@@ -47,7 +47,7 @@ export class RecordField {
     return this.known
   }
 
-  /** Undefined without a valid default. Floats have the digits with which they are declared. */
+  /** Returns the field's default, or undefined if it has no valid one. Floats keep their declared digits. */
   defaultValue(): unknown {
     if (this.declared === undefined) this.declared = defaultBytes(this.field, 'double')
     return this.declared === null ? undefined : this.typeOfDefault().fromBuffer(this.declared)
@@ -58,7 +58,10 @@ export class RecordField {
     tap.writeFixed(this.bytes, this.bytes.length)
   }
 
-  /** A property that every object inherits, such as `constructor`, is not a field. A getter of the object's class is. */
+  /**
+   * Reads this field from an object. Class getters count, but members of `Object.prototype` such as `constructor` do
+   * not.
+   */
   readValue(record: Fields): unknown {
     const { name } = this
     const value = record[name]
@@ -72,7 +75,10 @@ export class RecordField {
   }
 }
 
-/** The properties that turn an object with avsc's record prototype into a record type with these fields. Its values are plain objects. */
+/**
+ * Returns the properties that make an object with avsc's record prototype a working record type. Records decode to
+ * plain objects.
+ */
 export function recordMethods(record: Type, fields: readonly RecordField[]): object {
   const parts = { t: fields.map(({ type }) => type), f: fields }
   const each = (line: (at: number, name: string) => string): string =>
@@ -111,7 +117,9 @@ export function recordMethods(record: Type, fields: readonly RecordField[]): obj
   }
 }
 
-/** Returns the object that has the fields. Returns null for a value such as a `Date`, which would yield only defaults. */
+/**
+ * Returns the object to read the fields from, or null for a value such as a `Date`, which would yield only defaults.
+ */
 function toRecord(value: unknown, fields: readonly RecordField[]): Fields | null {
   if (typeof value !== 'object' || value === null) return null
   const record = withoutMap(value) as Fields
@@ -136,12 +144,12 @@ function checker(record: Type, fields: readonly RecordField[]): InnerType['_chec
       path?.pop()
       return isValid
     }
-    // The hook is called for every invalid field.
+    // With a hook, do not stop at the first invalid field, so that all of them are reported.
     return hook === undefined ? fields.every(fits) : fields.map(fits).every(Boolean)
   }
 }
 
-/** Reads the records of the writer as those of the reader. */
+/** Builds the function that decodes records of the writer's type into the reader's type. */
 function resolved(reader: Type, writer: Type, options: ResolverOptions): unknown {
   const compared = (name = ''): string => (options.ignoreNamespaces ? name.slice(name.lastIndexOf('.') + 1) : name)
   if (![reader.name, ...(reader.aliases ?? [])].map(compared).includes(compared(writer.name)))
@@ -156,7 +164,7 @@ function resolved(reader: Type, writer: Type, options: ResolverOptions): unknown
   const bySource = Map.groupBy(targets, ({ source }) => source)
   const steps = recordFields(writer).map((source, index) => {
     const readers = bySource.get(source) ?? []
-    // Through an alias two fields may have the same source.
+    // With aliases, several reader fields can share a source field, so all but the last only peek at it.
     const lines = readers.map(
       ({ at }, n) => `const v${at} = r${at}.${n + 1 < readers.length ? '_peek' : '_read'}(tap);`,
     )
@@ -178,7 +186,10 @@ function recordFields(record: Type): readonly RecordField[] {
   return (record as Type & { readonly fields: readonly RecordField[] }).fields
 }
 
-/** A function of `tap` and `value`, which is several times faster than a loop over the fields. Its body has the elements of the list `t` as `t0`, `t1`, …. */
+/**
+ * Compiles a function of `tap` and `value`, which is several times faster than looping over the fields. The body can
+ * refer to the elements of a list `t` as `t0`, `t1` and so on.
+ */
 function compileFunction(lists: Readonly<Record<string, readonly unknown[]>>, body: string): unknown {
   const constants = Object.entries(lists).map(
     ([name, list]) => `const [${list.map((_, at) => name + at).join()}] = lists.${name};`,

@@ -1,4 +1,5 @@
-// As Avro specifies, a symbol or branch that the reader lacks is an error only for the records that use it. avsc rejects the whole schema.
+// Avro specifies that a symbol or branch missing from the reader's schema fails only the records that use it. These
+// resolvers implement that, because avsc rejects the whole schema.
 import { errorMessage } from '@millrace/base'
 import type { Type, types as Types } from 'avsc'
 import { SchemaError } from './errors.ts'
@@ -8,7 +9,7 @@ interface Tap {
   readLong(): number
 }
 
-/** Reads the values of a writer's type as those of a reader's. */
+/** Decodes values of a writer's type into a reader's type. */
 export interface Resolver {
   _read(tap: Tap): unknown
 }
@@ -17,11 +18,11 @@ export interface ResolverOptions {
   readonly ignoreNamespaces: boolean
   /** avsc's resolvers of records, by `READER:WRITER`. */
   readonly registry: Record<string, Resolver>
-  /** Why records cannot be read, by the name of the writer's. */
+  /** The reason why each record type cannot be resolved, keyed by the writer's type name. */
   readonly problems: Map<string | undefined, unknown>
 }
 
-/** Throws if the reader can read no value of the writer. */
+/** Creates a resolver. Throws only if the reader cannot read any value of the writer's type. */
 export function createResolver(reader: Type, writer: Type, options: ResolverOptions): Resolver {
   if (!writer.typeName.startsWith('union:')) return reader.createResolver(writer, options) as unknown as Resolver
   const problems: unknown[] = []
@@ -29,7 +30,7 @@ export function createResolver(reader: Type, writer: Type, options: ResolverOpti
     try {
       return createResolver(reader, branch, options)
     } catch (error) {
-      // A union of the reader does not report why its branches have failed.
+      // Prefer the recorded reason, because a reader's union hides why its branches failed.
       const problem = options.problems.get(branch.name) ?? error
       problems.push(problem)
       return { _read: () => refuse(`cannot read the branch ${branch.branchName} of a union: ${errorMessage(problem)}`) }
@@ -49,10 +50,13 @@ export function createResolver(reader: Type, writer: Type, options: ResolverOpti
   return resolver
 }
 
-/** avsc caches the resolver of two records before it is complete, so later uses would mistake a failed one for a valid one. */
+/**
+ * Marks a record resolver as failed. avsc caches a resolver before completing it, so it would otherwise be reused as
+ * valid.
+ */
 export function rememberFailure(reader: Type, writer: Type, options: ResolverOptions, error: unknown): void {
   const key = `${reader.name}:${writer.name}`
-  // Records that contain this one may have its resolver already.
+  // Make the cached resolver throw, because enclosing records may already hold a reference to it.
   ;(options.registry[key] as Resolver)._read = () => refuse(`cannot read ${writer.name}: ${errorMessage(error)}`)
   options.problems.set(writer.name, error)
   Object.defineProperty(options.registry, key, {
@@ -67,7 +71,7 @@ export function updateEnum(this: Types.EnumType, resolver: Resolver, writer: Typ
   const { _update } = this.constructor.prototype as { _update(this: object, ...parts: readonly unknown[]): void }
   if ((this as { readonly default?: string }).default !== undefined)
     return _update.call(this, resolver, writer, options)
-  // With a default avsc compares only the names.
+  // Probe with a fake default, which makes avsc compare only the enums' names and not their symbols.
   const probe: Partial<Resolver> = {}
   _update.call(Object.create(this, { default: { value: null } }) as object, probe, writer, options)
   if (probe._read === undefined) return

@@ -16,9 +16,9 @@ type Registry = Record<string, Type>
 /** The mapping of Avro types to JavaScript types. */
 export interface AvroTypes {
   newRegistry(): Registry
-  /** Named types are added to `known`. */
+  /** Parses a schema, and adds its named types to `known`. */
   parse(schema: unknown, known: Registry): Type
-  /** The type of a schema with its references. */
+  /** Compiles a schema and its references into an avsc type. */
   compile(schema: Schema): Type
 }
 
@@ -26,8 +26,8 @@ const DAY_MS = 86_400_000
 export const NUMBERS = new Set(['int', 'long', 'abstract:long', 'float', 'double'])
 
 /**
- * Types of avsc whose longs and decimals are exact. With `dates`, dates and timestamps are `Date`, else numbers, or what other logical types make of them.
- * `primitives` replace the types with their names.
+ * Creates avsc types with exact longs and decimals. Dates and timestamps become `Date` if `dates` is true, and stay
+ * numbers if it is false. `dates` can also supply custom logical types. `primitives` overrides primitive types by name.
  */
 export function avroTypes(
   avsc: Library,
@@ -58,7 +58,7 @@ export function avroTypes(
   }
 }
 
-/** The reader and writer inside of avsc. */
+/** avsc's internal buffer reader and writer. */
 export interface Tap {
   readonly buf: Buffer
   pos: number
@@ -77,10 +77,13 @@ interface Element {
   _skip(tap: Tap): void
 }
 
-/** Elements of a type such as null take no bytes, so a few bytes could encode any number of them. */
+/** The limit on zero-length elements such as nulls, because a few bytes could encode any number of them. */
 const MAX_WITHOUT_BYTES = 10_000
 
-/** avsc trusts the element count in a record, and a corrupt one would keep the process busy for hours. */
+/**
+ * Iterates over an array or map with bounds checks. avsc trusts the encoded count, so a corrupt one could loop for
+ * hours.
+ */
 function eachElement(tap: Tap, next: () => void): void {
   for (let count = tap.readLong(); count !== 0; count = tap.readLong()) {
     if (count < 0) {
@@ -99,7 +102,7 @@ function eachElement(tap: Tap, next: () => void): void {
   }
 }
 
-/** The method with which an array or a map reads that of a writer. */
+/** Builds the method that resolves a writer's array or map to the reader's type. */
 function resolverMethod(typeName: string, part: 'itemsType' | 'valuesType'): PropertyDescriptor {
   type Container = Type & Element & Record<typeof part, Type>
   return {
@@ -127,7 +130,7 @@ const ARRAY = {
   },
 }
 
-/** Replaces lone surrogates, because avsc does not write the keys of a map with the string type. */
+/** Replaces lone surrogates in map keys, because avsc bypasses the string type when it writes keys. */
 function withWellFormedKeys(map: unknown): unknown {
   if (typeof map !== 'object' || map === null || Object.keys(map).every((key) => key.isWellFormed())) return map
   return Object.fromEntries(Object.entries(map).map(([key, value]) => [key.toWellFormed(), value]))
@@ -176,10 +179,10 @@ interface LongType extends Type {
   _write(tap: Tap, value: unknown): void
 }
 
-/** Up to this value avsc's own numbers are exact. */
+/** The magnitude up to which avsc's built-in long encoding is exact. */
 const EXACT = 2 ** 51
 
-/** Longs are numbers where these are exact, else bigints. */
+/** A long type that decodes to a number if that is exact, and to a bigint otherwise. */
 function exactLong(avsc: Library): Type {
   const methods = {
     fromBuffer: readLong,
@@ -191,7 +194,7 @@ function exactLong(avsc: Library): Type {
     compare: (a: number | bigint, b: number | bigint) => Number(a > b) - Number(a < b),
   }
   const exact = avsc.types.LongType.__with(methods, true) as unknown as LongType
-  // Without these two, which only save time, each number would go through a buffer of its own.
+  // Fast paths for small values, which would otherwise need a temporary buffer each.
   const read = (tap: Tap): number | bigint => {
     const { pos } = tap
     const value = tap.readLong()
@@ -207,7 +210,7 @@ function exactLong(avsc: Library): Type {
   return Object.create(exact, { _read: { value: read }, _write: { value: write } }) as Type
 }
 
-/** A zigzag varint. */
+/** Decodes a zigzag varint. */
 function readLong(bytes: Buffer): number | bigint {
   let value = 0n
   for (let at = bytes.length - 1; at >= 0; at--) value = (value << 7n) | BigInt(bytes[at]! & 0x7f)
@@ -222,7 +225,7 @@ function dateTypes(avsc: Library): Record<string, LogicalClass> {
     class extends avsc.types.LogicalType {
       protected override _fromValue(value: number | bigint): Date {
         if (typeof value === 'number') return new Date(Math.floor(unitMs < 1 ? value / 1000 : value * unitMs))
-        // As a number, the last microsecond of 9999 would be in the year 10000.
+        // Divide as a bigint. As a number, the last microsecond of the year 9999 would round up to the year 10000.
         const ms = unitMs < 1 ? value / 1000n - (value % 1000n < 0n ? 1n : 0n) : value
         return new Date(Number(ms))
       }
@@ -262,7 +265,7 @@ export function decimalType(avsc: Library): LogicalClass {
       const text = (typeof value === 'string' ? Decimal.parse(value) : Decimal.of(value))?.plainText ?? ''
       const [, sign = '', whole = '', fraction = ''] = /^(-?)(\d+)(?:\.(\d+))?$/.exec(text) ?? []
       if (whole === '' || decimal.scaleProblem(this.scale) !== null) return undefined
-      // With a negative scale the last digits before the point are not stored either.
+      // A negative scale also drops the last digits before the decimal point.
       const end = Math.max(0, whole.length + this.scale)
       const all = (whole + fraction).padEnd(end, '0')
       if (/[^0]/.test(all.slice(end))) return undefined
@@ -276,7 +279,7 @@ export function decimalType(avsc: Library): LogicalClass {
       return ['bytes', 'fixed'].includes(writer.typeName) ? (bytes: Buffer) => this._fromValue(bytes) : undefined
     }
 
-    /** Two's complement: as short as possible, or as long as the `fixed` type. */
+    /** Encodes a value in two's complement, with the size of a `fixed` type or else in as few bytes as possible. */
     private toBytes(value: bigint): Buffer | undefined {
       const size = (this.underlyingType as { size?: number }).size
       let length = size ?? Math.max(1, Math.ceil(value.toString(16).length / 2) - 1)

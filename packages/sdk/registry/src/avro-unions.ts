@@ -4,7 +4,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { withBuffer } from './avro-bytes.ts'
 import type { InnerType, Library } from './avro-records.ts'
 
-/** avsc finds the branch of a value by its kind. Other types are a kind of their own. */
+/** The JavaScript kind by which avsc picks a value's union branch. Each type not listed here is its own kind. */
 const KINDS: Readonly<Record<string, string>> = {
   int: 'number',
   float: 'number',
@@ -17,10 +17,13 @@ const KINDS: Readonly<Record<string, string>> = {
   record: 'object',
 }
 
-/** A union of avsc with these branches. Where two of them have values of one kind, each value has the name of its branch, as in `{ long: 5 }`. */
+/**
+ * Creates an avsc union. If two branches have the same JavaScript kind, values are wrapped in their branch name, as in
+ * `{ long: 5 }`.
+ */
 export function createUnion(avsc: Library, { branches }: UnionType, types: readonly Type[]): Type {
   const indexed = types.map((type, index) => ({ type: type as InnerType, index }))
-  // Only these types themselves can decide whether a value belongs to them.
+  // Abstract and logical types have no fixed kind, so each must check the value itself.
   const dynamic = indexed.filter(({ type }) => /^(?:abstract|logical):/.test(type.typeName))
   const kinds = indexed
     .filter((branch) => !dynamic.includes(branch))
@@ -54,7 +57,10 @@ export function createUnion(avsc: Library, { branches }: UnionType, types: reado
           found = index
       return found
     },
-    /** avsc takes the first branch that can read the writer's type, which would turn bytes into a string. So the same type comes first. */
+    /**
+     * Tries the branch of the writer's own type first. avsc takes the first compatible branch, which could turn bytes
+     * into a string.
+     */
     _update(resolver: object, writer: Type, options: object): void {
       const isSame = (type: Type): number => Number(type.branchName === writer.branchName)
       _update.call({ types: types.toSorted((a, b) => isSame(b) - isSame(a)) }, resolver, writer, options)
@@ -62,9 +68,12 @@ export function createUnion(avsc: Library, { branches }: UnionType, types: reado
   })
 }
 
-/** A `Date` matches both a date and a timestamp. A branch that round-trips the value is preferred. */
+/**
+ * Whether `type` is a better branch for a value than `other`. A `Date` matches both a date and a timestamp, so the
+ * branch that round-trips it wins.
+ */
 function isBetter(type: InnerType, other: InnerType, value: unknown): boolean {
   const keeps = (one: InnerType): boolean => isDeepStrictEqual(one._copy(value), value)
-  // A `Date` also passes for an empty map, or a record of defaults.
+  // Map and record branches always lose, because a `Date` also validates as an empty map or an all-defaults record.
   return KINDS[other.typeName] === 'object' || !other._check(value) || (!keeps(other) && keeps(type))
 }

@@ -8,8 +8,9 @@ interface Field {
 const MAX_CACHED_NAMES = 1000
 
 /**
- * Returns a check for an object that omits fields of a record. A schema may select from a larger object, so the check
- * throws only if a default would replace content: for a field under another of its names, and for a wrapped record.
+ * Returns a check for an object that omits some of a record's fields. Extra properties are allowed, so the check throws
+ * only if a default would silently replace data: when a field appears under an alias or another spelling, or when the
+ * whole record is wrapped.
  */
 export function unknownFieldCheck(
   record: string,
@@ -33,7 +34,10 @@ export function unknownFieldCheck(
   }
 }
 
-/** Names that are only similar, such as `userId` and `userIds`, `id` and `_id`, or `t` and `T`, can differ on purpose. */
+/**
+ * Whether a key is a field's alias, or its name in another case style. Merely similar names do not count, because
+ * `userId` and `userIds`, `id` and `_id`, or `t` and `T` can differ on purpose.
+ */
 function isOtherName(key: string, { name, aliases }: Field): boolean {
   return aliases.includes(key) || (key.length > 2 && snakeCase(key) === snakeCase(name))
 }

@@ -10,11 +10,14 @@ import { resolveAvro } from './stored-values.ts'
 import { PREFIX_BYTES, writePrefix } from './wire-format.ts'
 
 export interface AvroOptions {
-  /** Whether dates and timestamps are `Date`. With `false` they remain the numbers of the schema, which may be finer than milliseconds. Default true. */
+  /**
+   * Whether dates and timestamps decode to `Date`. If false, they stay numbers in the schema's unit, which may be finer
+   * than milliseconds. Default true.
+   */
   readonly dates?: boolean
   /**
-   * For a schema that is `bytes` itself: whether the value has a length prefix, as earlier releases write and read it. Confluent's serializers have
-   * none. Default false.
+   * Whether a value of a top-level `bytes` schema has a length prefix, as in earlier releases of this package.
+   * Confluent's serializers write no prefix. Default false.
    */
   readonly bytesWithLength?: boolean
 }
@@ -89,7 +92,7 @@ function invalid(type: Type, value: unknown, error: unknown): SchemaError {
   )
 }
 
-/** `null or string`, `shop.Order`, `decimal(10,2)`. */
+/** Describes a type for error messages, such as `null or string`, `shop.Order` or `decimal(10,2)`. */
 export function describeType(type: Type): string {
   const { types, precision, scale } = type as Type & { types?: Type[]; precision?: number; scale?: number }
   if (types !== undefined) return types.map(describeType).join(' or ')

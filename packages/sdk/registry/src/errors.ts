@@ -7,7 +7,10 @@ export class RegistryError extends Error {
   readonly code: number
   /** Whether the same request may succeed later, because the registry was busy or may authorize the user by then. */
   readonly retriable: boolean
-  /** Whether the registry rejected the credentials (401) or denied them the request (403). Then `isAuthorizationError` is true, and the client does not retry. */
+  /**
+   * Whether the registry responded with 401 or 403. If so, `isAuthorizationError` is true, and the client does not
+   * retry.
+   */
   readonly accessDenied: boolean
   readonly fix: string | null
 
@@ -16,13 +19,17 @@ export class RegistryError extends Error {
     this.status = status
     this.code = code
     this.accessDenied = isForbidden(status)
-    // Applications take an error that is not retriable to be about the record, and would drop records because a password has expired.
+    // Denied access counts as retriable. Applications blame a non-retriable error on the record, so an expired password
+    // would make them drop records.
     this.retriable = isTemporary(status) || this.accessDenied
     this.fix = fixFor(status, code)
   }
 }
 
-/** Statuses that say nothing about the request itself: the registry, or a proxy in front of it, is busy or starting. */
+/**
+ * Whether an HTTP status means that the registry or its proxy is busy or starting, rather than that the request is
+ * wrong.
+ */
 export function isTemporary(status: number): boolean {
   return status === 408 || status === 429 || status >= 500
 }

@@ -3,7 +3,7 @@ import { types } from 'node:util'
 import { SchemaError } from './errors.ts'
 import { hidesContent, withoutMap } from './maps.ts'
 
-/** An integer with this many digits may not be exact as a number. */
+/** Matches digit runs that may be too long for a JavaScript number to hold exactly. */
 const LONG_NUMBER = /\d{16}/
 
 /** Parses JSON. Integers that a number does not hold exactly become bigints. `value` is what `JSON.parse` returns, if the caller has it already. */
@@ -16,7 +16,7 @@ function exactInteger(_key: string, value: unknown, context?: { readonly source?
   return typeof value === 'number' && !Number.isSafeInteger(value) && /^-?\d+$/.test(source) ? BigInt(source) : value
 }
 
-/** Bigints become integers. */
+/** Like `JSON.stringify`, but writes bigints as JSON integers. */
 export function stringifyExactly(value: unknown): string {
   try {
     return JSON.stringify(value) ?? 'null'
@@ -28,12 +28,12 @@ export function stringifyExactly(value: unknown): string {
 
 /** Like `stringifyExactly`, but writes the entries of a `Map`, and refuses a part whose content would be lost. */
 export function stringifyWhole(value: unknown): string {
-  // This throws for a cycle, which `isPlainJson` would follow.
+  // Stringify first, because that throws on a cycle, on which `isPlainJson` would recurse forever.
   const text = stringifyExactly(value)
   return isPlainJson(value) ? text : (JSON.stringify(value, wholePart) ?? text)
 }
 
-/** Whether a value needs no replacer, which takes several times as long. */
+/** Whether a value can be stringified without a replacer function, which is several times slower. */
 function isPlainJson(value: unknown): boolean {
   if (typeof value !== 'object' || value === null) return !isInfinite(value)
   if ('toJSON' in value) return value instanceof Date || becomesString(value)
@@ -41,7 +41,7 @@ function isPlainJson(value: unknown): boolean {
   return !(value instanceof Map) && !hidesContent(value) && Object.values(value).every(isPlainJson)
 }
 
-/** Decimals, IDs and times of libraries usually do. */
+/** Whether `toJSON` returns a string, as it usually does for the decimal, ID and time classes of libraries. */
 function becomesString(value: { readonly toJSON: unknown }): boolean {
   return typeof value.toJSON === 'function' && typeof Reflect.apply(value.toJSON, value, ['']) === 'string'
 }

@@ -31,7 +31,7 @@ function secureRequest(
 ): Promise<HttpResponse> {
   const names = checkName ? {} : { checkServerIdentity: () => undefined }
   return new Promise((resolve, reject) => {
-    // The error of an aborted request does not indicate a timeout.
+    // Report the signal's reason, because the error of an aborted request does not mention the timeout.
     const fail = (error: Error): void => reject(signal.aborted ? (signal.reason as Error) : error)
     const sent = request(url, { ...options, ...tls, ...names, signal }, (response) => {
       const chunks: Buffer[] = []

@@ -23,8 +23,8 @@ interface AvroLogicalTypes {
 }
 
 /**
- * The type of the values of an Avro schema. It is `unknown` for unions other than those with null, for names of
- * types, and for schemas that are not literals.
+ * Infers the value type of an Avro schema. The result is `unknown` for non-literal schemas, references to named types,
+ * and unions other than nullable types.
  */
 export type AvroValue<S> = unknown extends S ? unknown : KnownAvroValue<S>
 
@@ -65,8 +65,8 @@ interface JsonPrimitives {
 }
 
 /**
- * The type of the values of a JSON schema that is a literal, inferred from `type`, `enum`, `const`, `properties` and `items`. Integers are
- * `number` here, although one that a number does not hold exactly arrives as bigint.
+ * Infers the value type of a literal JSON schema from `type`, `enum`, `const`, `properties` and `items`. Integers are
+ * typed as `number`, although very large ones are decoded as bigint.
  */
 export type JsonValue<S> = unknown extends S ? unknown : KnownJsonValue<S>
 

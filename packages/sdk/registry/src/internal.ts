@@ -1,4 +1,4 @@
-// The entry `@millrace/registry/internal` has what Millrace's other packages need. It may change in any version.
+// `@millrace/registry/internal` exports what Millrace's other packages need. It may change in any version.
 export { avroTypes } from './avro-types.ts'
 export type { AvroTypes } from './avro-types.ts'
 export { parseExactly } from './exact-json.ts'

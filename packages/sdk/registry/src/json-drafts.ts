@@ -1,6 +1,6 @@
 import type { AnySchemaObject } from 'ajv'
 
-/** A schema in the form of draft 7 or later, without the name of its draft. */
+/** A schema converted to the syntax of draft 7 or later, with its `$schema` keyword removed. */
 export interface KnownDraft {
   readonly schema: AnySchemaObject
   readonly draft: '4' | '7' | '2019' | '2020'
@@ -9,13 +9,13 @@ export interface KnownDraft {
 /** The keywords whose value is a schema or a list of schemas, and those whose value is an object of schemas. */
 const SCHEMAS = ['items', 'additionalItems', 'additionalProperties', 'not', 'allOf', 'anyOf', 'oneOf']
 const NAMED_SCHEMAS = ['properties', 'patternProperties', 'definitions', 'dependencies']
-/** Only in draft 4 these are true or false. */
+/** Detects draft 4, the only draft in which `exclusiveMinimum` and `exclusiveMaximum` are booleans. */
 const FLAG = /"exclusive(?:Min|Max)imum"\s*:\s*(?:true|false)/
 
 /** Detects the draft of a schema, even if it does not declare one. Drafts 6 and 7 are read in the same way. */
 export function knownDraft(schema: unknown): KnownDraft {
   if (typeof schema !== 'object' || schema === null) return { schema: schema as AnySchemaObject, draft: '7' }
-  // With `$async`, ajv's check would return a promise, which is truthy.
+  // Drop `$async`, with which Ajv's validator would return a promise, and so always be truthy.
   const { $schema, $async: _, ...content } = schema as AnySchemaObject
   const name = typeof $schema === 'string' ? $schema : ''
   if (name.includes('2020-12')) return { schema: content, draft: '2020' }
@@ -24,7 +24,7 @@ export function knownDraft(schema: unknown): KnownDraft {
   return is4 ? { schema: fromDraft4(content) as AnySchemaObject, draft: '4' } : { schema: content, draft: '7' }
 }
 
-/** In draft 4 the id has another name, and limits are exclusive by a flag beside them. */
+/** Converts a draft 4 schema, which has `id` instead of `$id`, and marks exclusive limits with a boolean flag. */
 function fromDraft4(schema: unknown): unknown {
   if (Array.isArray(schema)) return schema.map(fromDraft4)
   if (typeof schema !== 'object' || schema === null) return schema

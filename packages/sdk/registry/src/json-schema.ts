@@ -30,11 +30,12 @@ export async function loadJsonSchema<T>({ checkPatterns = true }: { readonly che
       validateSchema: false,
       code: { regExp: engine },
     })
-    // Since draft 6 this keyword has no meaning, and ajv would reject it.
+    // Ignore the `id` keyword. It has had no meaning since draft 6, but Ajv would reject it.
     ajv.removeKeyword('id')
     useExactMultiples(ajv)
     if (draft === '4') {
-      // .NET uses further format names with draft 4 for its own notations, such as "duration" for 01:30:00, and writes dates without a time zone.
+      // Check only the formats that draft 4 defines, because .NET uses other names in its own way, such as "duration"
+      // for 01:30:00. It also writes dates without a time zone.
       formats.default(ajv, FORMATS_OF_DRAFT_4)
       ajv.addFormat('date-time', formats.default.get('iso-date-time'))
     } else formats.default(ajv)
@@ -42,7 +43,8 @@ export async function loadJsonSchema<T>({ checkPatterns = true }: { readonly che
       addReferences(ajv, schema, main.$id)
       return ajv.compile(main)
     } catch (error) {
-      // Only meta-schema validation gives the location. Much of what it rejects is harmless, so it runs only after a failure.
+      // Validate against the meta-schema to locate the error. This runs only after a failure, because it also rejects
+      // harmless schemas.
       const [first] = ajv.validateSchema(main) === false ? (ajv.errors ?? []) : []
       const location = first === undefined ? '' : ` (${first.instancePath} ${first.message})`
       throw new SchemaError(
@@ -60,14 +62,16 @@ export async function loadJsonSchema<T>({ checkPatterns = true }: { readonly che
         return decoder(compile(reader ?? writer, checkPatterns ? regExp : skippedRegExp))
       } catch (error) {
         if (reader !== null) throw error
-        // Registries accept schemas that cannot be compiled. Their records are JSON nevertheless.
+        // Registries accept schemas that Ajv cannot compile, so decode their records as JSON without validation.
         return decoder(null)
       }
     },
   }
 }
 
-/** Patterns are written for many languages, most of which allow escapes such as `\_` that JavaScript rejects with the flag `u`. */
+/**
+ * Compiles a pattern leniently. Most languages allow escapes such as `\_`, which JavaScript rejects with the `u` flag.
+ */
 function regExp(pattern: string, flags: string): RegExp {
   try {
     return new RegExp(pattern, flags)
@@ -79,7 +83,10 @@ regExp.code = 'regExp'
 
 const PATTERN_SKIPPED = new Error('the validation has reached a pattern')
 
-/** Ends the validation. No result can be assumed instead, because under `not` or `oneOf` it would reject valid records. */
+/**
+ * Returns a stand-in pattern that ends the validation. Assuming a match instead would reject valid records under `not`
+ * or `oneOf`.
+ */
 function skippedRegExp(_pattern: string, _flags: string): Pick<RegExp, 'test'> {
   return {
     test() {
@@ -90,8 +97,9 @@ function skippedRegExp(_pattern: string, _flags: string): Pick<RegExp, 'test'> {
 skippedRegExp.code = 'skippedRegExp'
 
 /**
- * The name of a reference is the value of `$ref`, which is relative to the `$id` of the enclosing schema. It can also be named by its own `$id`, unless that
- * means another schema: files that were copied or generated often have the same one.
+ * Adds a schema's references to Ajv. Each is registered under its `$ref` name, resolved against the enclosing schema's
+ * `$id`. It is also registered under its own `$id` unless that is taken, since copied or generated files often share
+ * one.
  */
 function addReferences(ajv: Ajv, main: Schema, mainId: string | undefined): void {
   const others: (readonly [string, Schema])[] = []
@@ -113,13 +121,13 @@ function addReferences(ajv: Ajv, main: Schema, mainId: string | undefined): void
         schema,
         true,
       )
-      // It may also be the path from the outermost schema.
+      // The name may also be a path relative to the outermost schema.
       if (isPath) others.push([name, schema])
     }
   }
   addAll(main, mainId)
   const taken = withoutFragment(URL.parse(mainId ?? '')?.href ?? mainId ?? '')
-  // The list grows meanwhile.
+  // `add` can append to `others` during this loop.
   for (const [uri, schema] of others) if (withoutFragment(uri) !== taken) add(uri, schema, false)
 }
 
@@ -130,7 +138,7 @@ function withoutFragment(uri: string): string {
 function encoder<T>(validate: ValidateFunction, id: number): Encoder<T> {
   return (value) => {
     const text = stringifyWhole(value)
-    // Consumers validate the text, which getters, `toJSON`, dates and maps make different from the value.
+    // Validate the JSON text, as consumers do. Getters, `toJSON`, dates and maps can make it differ from the value.
     if (!validate(JSON.parse(text))) throw mismatch('the value does not match its', validate)
     const bytes = Buffer.allocUnsafe(PREFIX_BYTES + Buffer.byteLength(text))
     writePrefix(bytes, id)
@@ -162,8 +170,8 @@ function mismatch(what: string, { errors }: ValidateFunction): SchemaError {
 }
 
 /**
- * Makes `multipleOf` use decimal arithmetic. Ajv divides doubles, for which 19.99 is not a multiple of 0.01. What that division allows
- * remains valid, such as 35 * 0.01 = 0.35000000000000003, because producers that check in this way have written it.
+ * Makes `multipleOf` use decimal arithmetic, because Ajv divides doubles and so rejects 19.99 as a multiple of 0.01.
+ * Values that pass the double division, such as 0.35000000000000003, stay valid, because other producers write them.
  */
 function useExactMultiples(ajv: Ajv): void {
   ajv.removeKeyword('multipleOf').addKeyword({

@@ -19,7 +19,7 @@ export class LoadingCache<K, V> {
         return loaded
       })
       .finally(() => this.loading.delete(key))
-    // An unhandled rejection would terminate the process.
+    // Callers may never await this promise, and an unhandled rejection would terminate the process.
     started.catch(() => {})
     this.loading.set(key, started)
     return started

@@ -9,8 +9,8 @@ export function withoutMap<T>(value: T): T {
 }
 
 /**
- * Whether a value has no enumerable properties, but is not known to be empty. Only an ordinary object without defined
- * getters is known to be: a `Date`, a `Set` or a `Promise` keeps its content elsewhere.
+ * Whether an object has no enumerable properties but may still hold data, like a `Date`, a `Set` or a `Promise`. Only
+ * an ordinary object without defined getters is known to be empty.
  */
 export function isOpaque(value: unknown): boolean {
   if (typeof value !== 'object' || value === null || isPlain(value) || Array.isArray(value)) return false
@@ -19,7 +19,9 @@ export function isOpaque(value: unknown): boolean {
   return hiddenNames(value).some((name) => Reflect.get(value, name) !== undefined)
 }
 
-/** Whether the enumerable properties of a value lack its content. Those of an error can have only its `code`. */
+/**
+ * Whether enumerating a value's properties would miss its content. For example, an error may expose only its `code`.
+ */
 export function hidesContent(value: unknown): boolean {
   return isOpaque(value) || (value instanceof Error && value.message !== '' && !Object.keys(value).includes('message'))
 }
@@ -28,12 +30,14 @@ function isPlain(value: object): boolean {
   return Object.getPrototypeOf(value) === Object.prototype
 }
 
-/** The properties of an instance that `Object.keys` omits: its own that are not enumerable, and its class's getters. */
+/**
+ * Returns the properties that `Object.keys` omits: non-enumerable own properties, and getters of the object's class.
+ */
 export function hiddenNames(value: object): readonly string[] {
   if (isPlain(value)) return []
   const [own, keys] = [Object.getOwnPropertyNames(value), Object.keys(value)]
   const names = own.length === keys.length ? [] : own.filter((name) => !keys.includes(name))
-  // Inherited data properties are methods, or the defaults of generated classes.
+  // Include only inherited getters. Inherited data properties are methods, or the defaults of generated classes.
   for (let parent = Reflect.getPrototypeOf(value); parent !== null; parent = Reflect.getPrototypeOf(parent))
     for (const name of getterNames(parent)) if (!Object.hasOwn(value, name) && !names.includes(name)) names.push(name)
   return names

@@ -2,12 +2,12 @@ import { argument } from '@millrace/base'
 import { hidesContent, withoutMap } from './maps.ts'
 import { Decimal } from './values/decimal.ts'
 
-/** A part of a value that its schema does not allow. */
+/** Thrown when part of a value does not match its schema. */
 export class SchemaMismatch extends Error {
-  /** From the outermost field to the innermost. */
+  /** The path to the mismatching part, outermost field first. */
   readonly path: (string | number)[] = []
 
-  /** The path of the part, for error messages. */
+  /** The path, formatted for error messages. */
   get location(): string {
     return this.path.join('.') || 'the value'
   }
@@ -30,7 +30,7 @@ function truncate(digits: string): string {
   return digits.length > 80 ? `${digits.slice(0, 80)}…` : digits
 }
 
-/** Converts the part of a value that is at a field or index. A `SchemaMismatch` in it gets this path. */
+/** Converts a field or element, and adds its name or index to the path of any `SchemaMismatch`. */
 export function writeAt(write: (value: unknown) => unknown, value: unknown, at: string | number): unknown {
   try {
     return write(value)

@@ -25,15 +25,18 @@ const ANY = 'google.protobuf.Any'
 export type Library = Omit<typeof Protobuf, 'default'>
 
 export interface ParseOptions {
-  /** Fields keep their schema names, not `createdAt` for `created_at`. */
+  /** Keeps the declared field names, instead of converting `created_at` to `createdAt`. */
   readonly keepCase?: boolean
-  /** Reads every file as proto3 does: text that is not UTF-8 is an error, and enums keep unknown numbers. proto2 replaces the one and drops the other. */
+  /**
+   * Applies proto3 rules to every file: invalid UTF-8 is an error rather than replaced, and unknown enum numbers are
+   * kept rather than dropped.
+   */
   readonly exact?: boolean
 }
 
 /**
- * Builds protobufjs types from a parsed file: its own types, and the imported ones that they use. Services and custom options do not affect the bytes of
- * a record, so what only they use need not be known.
+ * Builds protobufjs types for a parsed file and the imported types that it uses. Types used only by services and custom
+ * options may be missing, because they do not affect a record's bytes.
  */
 export class ProtobufCompiler {
   private readonly protobuf: Library
@@ -42,7 +45,7 @@ export class ProtobufCompiler {
   /** Features that take precedence over those of the schema. */
   private readonly forced: Options
   private readonly root: Protobuf.Root
-  /** In the order in which they were first used. */
+  /** The compiled types, in order of first use. */
   private readonly types = new Map<Declared, Compiled>()
 
   constructor(protobuf: Library, schema: ProtoSchema, { keepCase = false, exact = false }: ParseOptions) {
@@ -57,20 +60,20 @@ export class ProtobufCompiler {
     const { schema } = this
     const extensions = Map.groupBy(schema.extensions, ({ extension, scope }) => schema.resolve(extension.name, scope))
     for (const declared of schema.own()) this.declareType(declared)
-    // The map grows meanwhile by the types that the fields use.
+    // The map grows during this loop, because fields add the types that they use.
     for (const [declared, type] of this.types) {
       if (declared.type.kind === 'enum') continue
       this.addFields(type as Protobuf.Type, declared.type, declared)
       for (const { extension, scope } of extensions.get(declared) ?? [])
         for (const field of extension.fields) (type as Protobuf.Type).add(this.extension(field, scope))
-      // It may contain any message.
+      // An `Any` can contain any message, so compile all types.
       if (declared.fullName === ANY) for (const other of schema.all()) if (!isOptions(other)) this.declareType(other)
     }
     this.root.resolveAll()
     return this.root
   }
 
-  /** The type without its fields. */
+  /** Creates a type without its fields, which are added later. */
   private declareType(declared: Declared): Compiled {
     const known = this.types.get(declared)
     if (known !== undefined) return known
@@ -103,7 +106,7 @@ export class ProtobufCompiler {
       ...inOneofs(message.fields.length),
     ]
     for (const field of inOrder) type.add(this.field(field, nameOf(field), declared.fullName))
-    // After the fields, because protobufjs would reject one with a reserved number.
+    // Set the reserved ranges last, because protobufjs would reject adding a field with a reserved number.
     type.reserved = parseRanges(message.reserved, LAST_FIELD).map(({ start, end }) => [start, end])
     const optional = message.fields.filter(({ label }) => label === 'optional' && declared.file.syntax === 'proto3')
     for (const field of optional) type.fields[nameOf(field)]?.setOption('proto3_optional', true)
@@ -118,10 +121,13 @@ export class ProtobufCompiler {
     }
   }
 
-  /** The names of fields in values. Where two would be the same, such as those of `a_b` and `aB`, they remain as declared. */
+  /**
+   * Returns the function that gives fields their JavaScript names. Names that would collide, such as `a_b` and `aB`,
+   * stay as declared.
+   */
   private names(message: Message, { file, fullName }: Declared): (field: Field) => string {
     const { camelCase } = this.protobuf.util
-    // These two are as in the types that protobufjs bundles.
+    // `Value` and `Any` use the same field names as the definitions that protobufjs bundles.
     if (fullName === 'google.protobuf.Value') return ({ name }) => camelCase(name)
     if (file === standardFile('google/protobuf/any.proto')) return ({ name }) => name
     const wanted = ({ name, group, compiledName }: Field): string => {
@@ -171,7 +177,7 @@ export class ProtobufCompiler {
     )
   }
 
-  /** Registries also accept a type without its package, which is enough if only one type has the name. */
+  /** Resolves a type name. As in registries, the package may be omitted if only one type has that name. */
   private typeName(name: string, scope: string, location: string): string {
     const exact = this.schema.resolve(name, scope)
     const [found, other] =
@@ -182,12 +188,15 @@ export class ProtobufCompiler {
   }
 }
 
-/** The messages of descriptor.proto, which custom options extend. Two files may well use the same number there. */
+/**
+ * Whether a type is from descriptor.proto. Custom options extend those messages, and two files may use the same
+ * extension number.
+ */
 function isOptions({ file }: Declared): boolean {
   return file.package === 'google.protobuf' && file.syntax !== 'proto3'
 }
 
-/** protobufjs drops anything with this name. */
+/** Rejects the name `__proto__`, which protobufjs would silently drop. */
 function checkName(name: string): string {
   if (name === '__proto__') throw new Error('the name __proto__ is not allowed')
   return name
@@ -208,7 +217,7 @@ function fieldOptions({ type, options, group }: Field, forced: Options): Options
   }
 }
 
-/** `features.field_presence = IMPLICIT`, or several of them as `features = { … }`. */
+/** Reads edition features, written either as `features.field_presence = IMPLICIT` or as `features = { … }`. */
 function readFeatures(options: readonly Option[]): Options {
   const all = options.flatMap(({ name, value }): readonly Option[] => {
     if (name === 'features' && value.kind === 'message') return value.members

@@ -6,7 +6,10 @@ import { ProtobufCompiler, type Library, type ParseOptions } from './protobuf-co
 import { resolvedReferences } from './references.ts'
 import type { Schema } from './schemas.ts'
 
-/** A message and its position in its file. A record identifies it by its index, for which some producers use another value within the given range. */
+/**
+ * A message and its position in its file. Records identify the message by `index`, but producers that count differently
+ * use a value from `least` to `most`.
+ */
 interface Declaration {
   readonly name: string
   readonly index: number
@@ -18,7 +21,7 @@ interface Declaration {
 /** A .proto file with all that it imports. */
 export interface ProtobufFile {
   readonly root: Protobuf.Root
-  /** With a dot at the end, or empty. */
+  /** The package name with a trailing dot, or an empty string. */
   readonly prefix: string
   readonly messages: readonly Declaration[]
 }
@@ -44,14 +47,17 @@ export function parseFile(protobuf: Library, schema: Schema, options: ParseOptio
 
 let descriptor: Protobuf.Type | undefined
 
-/** The message of compiled files. */
+/** Returns the `FileDescriptorProto` type, which decodes compiled .proto files. */
 function descriptorType(protobuf: Library): Protobuf.Type {
   const name = 'google.protobuf.FileDescriptorProto'
   const text = `import "google/protobuf/descriptor.proto"; message M { optional ${name} file = 1; }`
   return (descriptor ??= parseFile(protobuf, { type: 'PROTOBUF', text, references: [] }).root.lookupType(name))
 }
 
-/** The name without the package, such as `Order.Item`; null if the file has no such message. */
+/**
+ * Returns the name of the message at these indexes, without the package (such as `Order.Item`), or null if there is
+ * none.
+ */
 export function messageAt({ messages }: ProtobufFile, indexes: readonly number[]): string | null {
   const path: string[] = []
   let level = messages
@@ -64,7 +70,7 @@ export function messageAt({ messages }: ProtobufFile, indexes: readonly number[]
   return path.join('.')
 }
 
-/** Null if the file has no such message. */
+/** Returns the indexes of the message at a path, or null if the file has no such message. */
 export function indexesOf({ messages }: ProtobufFile, path: string): readonly number[] | null {
   const indexes: number[] = []
   let level = messages
@@ -77,12 +83,16 @@ export function indexesOf({ messages }: ProtobufFile, path: string): readonly nu
   return indexes
 }
 
-/** Takes the message indexes of a record and the bytes after them, and returns the name of its message without the package. Throws `SchemaError`. */
+/**
+ * Returns the name of a record's message, without the package, given its message indexes and payload. Throws
+ * `SchemaError`.
+ */
 export type MessageFinder = (indexes: readonly number[], bytes: Uint8Array) => string
 
 /**
- * Producers count nested messages in two ways: with the hidden messages of maps and groups, as compiled files have them, or without. So the indexes mean the
- * message of `messageAt` unless the bytes contradict it, and then the only other one that they can mean and that matches the bytes.
+ * Resolves message indexes, which are ambiguous: some producers count the hidden messages of maps and groups, and
+ * others do not. The result of `messageAt` is used if the payload fits it. Otherwise exactly one other candidate must
+ * fit.
  */
 export function messageFinder(protobuf: Library, file: ProtobufFile): MessageFinder {
   const known = new Map<string, { readonly usual: string | null; readonly others: readonly string[] }>()
@@ -119,7 +129,7 @@ function possibleAt(level: readonly Declaration[], [index = 0, ...inside]: reado
     )
 }
 
-/** A field of another wire type is treated as unknown. */
+/** Whether bytes decode as this type without unknown fields. A field with the wrong wire type counts as unknown. */
 function hasOnlyKnownFields(protobuf: Library, type: Protobuf.Type, bytes: Uint8Array): boolean {
   try {
     const reader = Object.assign(protobuf.Reader.create(bytes), { discardUnknown: false })

@@ -3,7 +3,7 @@ import { mismatch, toEnumerable, writeAt } from './mismatch.ts'
 import type { Library } from './protobuf-compiler.ts'
 import { hasFields } from './values/record-value.ts'
 
-/** Turns what protobufjs reads into the value of the application, and back. `write` throws a `SchemaMismatch`. */
+/** Converts between protobufjs values and application values. `write` throws `SchemaMismatch` for an invalid value. */
 export interface Mapping {
   read(value: unknown): unknown
   write(value: unknown): unknown
@@ -16,7 +16,6 @@ interface Long {
 
 const same = (value: unknown): unknown => value
 
-/** The value of a scalar field. */
 export function scalar(type: string): Mapping {
   const unsigned = isUnsigned(type)
   if (type.endsWith('64')) return long(unsigned)
@@ -79,7 +78,7 @@ const bytes: Mapping = {
   },
 }
 
-/** Enums are the names of their values. A value without a name, from a newer schema, is its number. */
+/** Maps enum values to their names. An unknown value from a newer schema stays a number. */
 export function enumMapping({ name, values, valuesById }: Enum): Mapping {
   return {
     read: (value) => valuesById[value as number] ?? value,
@@ -102,13 +101,16 @@ export function listMapping({ read, write }: Mapping): Mapping {
   }
 }
 
-/** How the keys of a map are written in an object. */
+/** Converts between the keys of a Protobuf map and the property names of an object. */
 interface Keys {
   readonly read: (key: string) => string
   readonly write: (key: string) => string
 }
 
-/** protobufjs reads a key of 64 bits as eight characters, and one that its entry omits as `0`. It writes digits as the number that they spell. */
+/**
+ * Converts map keys. protobufjs decodes a 64-bit key as an eight-character hash, or as `0` if the entry omits it. For
+ * encoding, it accepts decimal strings.
+ */
 export function keyMapping({ util }: Library, type: string): Keys {
   if (!type.endsWith('64')) return { read: (key) => key, write: type === 'string' ? (key) => key : checkedKey(type) }
   const unsigned = isUnsigned(type)
@@ -123,7 +125,7 @@ export function keyMapping({ util }: Library, type: string): Keys {
   }
 }
 
-/** protobufjs would write any other string as 0 or false. */
+/** Validates a numeric or boolean map key, because protobufjs would encode an invalid string as 0 or false. */
 function checkedKey(type: string): Keys['write'] {
   const { write } = scalar(type)
   return (key) => {
@@ -147,7 +149,7 @@ export function mapMapping({ read, write }: Mapping, keys: Keys): Mapping {
   }
 }
 
-/** A map whose schema has it as a list of messages with `key` and `value`. */
+/** The mapping for a map that the schema declares as a list of messages with `key` and `value`. */
 export function entriesMapping({ read, write }: Mapping): Mapping {
   return {
     read: (list) =>

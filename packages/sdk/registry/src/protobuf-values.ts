@@ -17,16 +17,16 @@ import { hasFields } from './values/record-value.ts'
 
 /** How the parts of messages are represented in JavaScript. */
 export interface ProtobufForm {
-  /** As the option of `parseFile`. */
+  /** See `ParseOptions.exact`. */
   readonly exact?: boolean
   readonly scalar: (type: string) => Mapping
-  /** The name of a field in values, then others that a writer may use. */
+  /** Returns a field's name in decoded values, followed by the other names accepted for encoding. */
   readonly fieldNames: (field: Field) => readonly [string, ...string[]]
-  /** The mapping of a message, given the one that makes it an object with its fields. */
+  /** Returns a message's mapping. `plain` is the default mapping to an object with the message's fields. */
   readonly message: (type: Type, plain: Mapping, mappings: MessageMappings) => Mapping
 }
 
-/** The form of `registry.protobuf()`. Without `dates` a timestamp is a message with `seconds` and `nanos`. */
+/** The representation that `registry.protobuf()` uses. Without `dates`, a timestamp is `{ seconds, nanos }`. */
 export function defaultForm({ dates }: { readonly dates: boolean }): ProtobufForm {
   const special: typeof JSON_MESSAGES = dates
     ? { ...JSON_MESSAGES, '.google.protobuf.Timestamp': timestamp }
@@ -38,12 +38,15 @@ export function defaultForm({ dates }: { readonly dates: boolean }): ProtobufFor
   }
 }
 
-/** Whether null is a value of the field. For others it means that they are not set. */
+/** Whether null is a real value for this field. For all other fields, null means unset. */
 export function holdsNull({ resolvedType, repeated, map }: Field): boolean {
   return resolvedType?.fullName === '.google.protobuf.Value' && !repeated && !map
 }
 
-/** Readers keep only the last field of a `oneof`, so the ones before it must be empty, as generated defaults are. */
+/**
+ * Rejects a value that sets several fields of a `oneof`, because readers keep only the last. Earlier fields may hold
+ * empty values, as they do in generated classes.
+ */
 function checkingOneofs(type: Type, plain: Mapping): Mapping {
   const oneofs = type.oneofsArray
     .filter(({ oneof }) => oneof.length > 1)
@@ -66,13 +69,13 @@ function checkingOneofs(type: Type, plain: Mapping): Mapping {
   }
 }
 
-/** Whether a converted value has only defaults. That includes the two halves of `0n`, and an empty message. */
+/** Whether a converted value contains only defaults. This includes `0n` as a low/high pair, and an empty message. */
 function isEmpty(value: unknown): boolean {
   if (value instanceof Uint8Array || Array.isArray(value)) return value.length === 0
   return hasFields(value) ? Object.values(value).every(isEmpty) : !value
 }
 
-/** Writes the nulls that are values, unless one would replace another field of its `oneof`. */
+/** Encodes null for `google.protobuf.Value` fields, unless that would overwrite another field of the same `oneof`. */
 function keepingNulls(type: Type, plain: Mapping): Mapping {
   const fields = type.fieldsArray.filter(holdsNull)
   if (fields.length === 0) return plain
@@ -90,12 +93,12 @@ function keepingNulls(type: Type, plain: Mapping): Mapping {
 }
 
 interface FieldMapping extends Mapping {
-  /** In the messages of protobufjs. */
+  /** The field's name in protobufjs messages. */
   readonly name: string
-  /** In values. */
+  /** The field's accepted names in application values. */
   readonly names: readonly [string, ...string[]]
   readonly required: boolean
-  /** Whether the field is omitted if it is unset. Other fields then have their default. */
+  /** Whether the field is omitted when unset, rather than given its default value. */
   readonly optional: boolean
 }
 
@@ -118,7 +121,7 @@ export class MessageMappings {
     if (WRAPPER.test(type.fullName)) return wrapper(this.form.scalar((type.fields['value'] as Field).type))
     const plain = new MessageMapping(type.fullName.slice(1))
     const mapping = this.form.message(type, plain, this)
-    // Messages may be recursive, so the mapping is known before it is complete.
+    // Register the mapping before adding its fields, because a message may refer to itself.
     this.known.set(type.fullName, mapping)
     for (const field of type.fieldsArray) field.resolve()
     for (const field of type.fieldsArray) plain.add(this.field(field))
@@ -133,7 +136,7 @@ export class MessageMappings {
       return { name, names, required, optional: false, ...mapMapping(one, keyMapping(this.protobuf, field.keyType)) }
     const isMessage = resolvedType instanceof this.protobuf.Type
     if (!field.repeated) return { name, names, required, optional: isMessage || field.hasPresence, ...one }
-    // Schemas that were generated from compiled ones have maps as lists of entries.
+    // Schemas generated from compiled descriptors declare maps as lists of entries.
     const isMap = isMessage && resolvedType.getOption('map_entry') === true
     return { name, names, required, optional: false, ...(isMap ? entriesMapping(one) : listMapping(one)) }
   }
@@ -202,7 +205,10 @@ class MessageMapping implements Mapping {
     return message
   }
 
-  /** All fields of a message are optional, so a misspelled one would be silently lost. */
+  /**
+   * Throws for an unknown property. All Protobuf fields are optional, so a misspelled one would otherwise be silently
+   * lost.
+   */
   private unknown(name: string): never {
     const near = nearestName(
       name,

@@ -22,7 +22,7 @@ export const timestamp: Mapping = {
 }
 
 function readJson(message: unknown): unknown {
-  // protobufjs has the name of the field that is set in the property of the oneof.
+  // protobufjs stores the name of the active field in the oneof's own property, here `kind`.
   const { kind = 'nullValue', ...values } = message as Readonly<Record<string, unknown>> & { readonly kind?: string }
   if (kind === 'nullValue') return null
   if (kind === 'structValue') return readStruct(values[kind])
@@ -41,7 +41,7 @@ function readList(message: unknown): unknown {
 /** Calls `toJSON` as `JSON.stringify` does, except that a `Buffer` is written like any other `Uint8Array`. */
 function applyToJson(value: unknown): unknown {
   if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return value
-  // The numbers of a `Struct` are doubles, so only a string keeps the digits of a longer one.
+  // A `Struct` stores numbers as doubles, so use a string for a decimal that would lose digits.
   if (value instanceof Decimal)
     return value.isQuoted || value.compare(value.toNumber()) !== 0 ? value.text : value.toNumber()
   return 'toJSON' in value && typeof value.toJSON === 'function' ? Reflect.apply(value.toJSON, value, ['']) : value
@@ -75,7 +75,7 @@ function writeList(value: unknown): unknown {
   return { values: Array.from(value, writeJson) }
 }
 
-/** Messages that hold any JSON. */
+/** The mappings of the well-known messages that hold arbitrary JSON. */
 export const JSON_MESSAGES: Readonly<Record<string, Mapping>> = {
   '.google.protobuf.Value': { read: readJson, write: writeJson },
   '.google.protobuf.Struct': { read: readStruct, write: writeStruct },

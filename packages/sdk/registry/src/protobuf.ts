@@ -11,7 +11,10 @@ import { resolveProtobuf } from './stored-values.ts'
 import { PREFIX_BYTES, readMessageIndexes, writeMessageIndexes, writePrefix } from './wire-format.ts'
 
 export interface ProtobufOptions {
-  /** The message, with or without its package, such as `shop.Order` or `Order.Item`. Default: the first one of the file; for consumers the one of each record. */
+  /**
+   * The message name, with or without its package, such as `shop.Order` or `Order.Item`. By default, producers use the
+   * file's first message, and consumers use the message that each record names.
+   */
   readonly message?: string
   /** Whether timestamps are `Date`. With `false` they are `{ seconds, nanos }`, which is finer than milliseconds. Default true. */
   readonly dates?: boolean
@@ -36,7 +39,8 @@ export async function loadProtobuf<T>(
       const type = file.root.lookupType(file.prefix + chosenMessage(file, message))
       const mappings = new MessageMappings(protobuf, form)
       const emptyOf = (one: Type): unknown => mappings.of(one).read(one.decode(Buffer.alloc(0)))
-      // Without `message`, only the fields of a value tell whether it is the first message of the file.
+      // Without `message`, a stored value can be of any message. Treat it as the file's first message only if its
+      // fields fit.
       const isKnown = message !== undefined || file.messages.length === 1
       const fits = (value: unknown): boolean => Object.keys(value ?? {}).every((name) => name in type.fields)
       return (value) => (isKnown || fits(value) ? resolveProtobuf(type, value, emptyOf) : value)
@@ -89,7 +93,10 @@ function encoder<T>(protobuf: Library, file: ProtobufFile, path: string, id: num
 
 let writerClass: (new () => ProtobufWriter) | undefined
 
-/** protobufjs writes a lone surrogate in a short string as invalid UTF-8, which consumers cannot decode. */
+/**
+ * Returns a writer that replaces lone surrogates. In short strings, protobufjs writes them as invalid UTF-8, which
+ * consumers cannot decode.
+ */
 function utf8Writer({ BufferWriter }: Library): new () => ProtobufWriter {
   // All schemas share one class, so that the methods of protobufjs stay optimized for it.
   return (writerClass ??= class extends BufferWriter {
@@ -107,10 +114,10 @@ function decoder<T>(
   form: ProtobufForm,
 ): Decoder<T> {
   const mappings = new MessageMappings(protobuf, form)
-  // An unknown name is an error of the options, and not of a record.
+  // Check the name up front, so that an unknown message is a configuration error rather than a record's error.
   if (message !== undefined) chosenMessage(read, message)
   const find = messageFinder(protobuf, written)
-  // Most records of a schema have the same message.
+  // Cache the lookup, because most records of a schema use the same message.
   const known = new Map<string, { readonly type: Type; readonly mapping: Mapping }>()
   return (bytes) => {
     const { indexes, end } = readMessageIndexes(bytes)
@@ -134,10 +141,12 @@ function decoder<T>(
   }
 }
 
-/** The bytes of a message can be decoded as any other one, with meaningless results. So the record's message must be the expected one. */
+/**
+ * Checks that a record has the expected message type. Protobuf would decode it as any type, with meaningless results.
+ */
 function checkPath(path: string, written: ProtobufFile, read: ProtobufFile, message: string | undefined): string {
   const expected = message === undefined ? null : chosenMessage(read, message)
-  // A name without its package also matches after the package was renamed.
+  // Compare packages only if `message` includes one, so that a short name survives a package rename.
   const isOtherPackage = expected !== null && message !== expected && written.prefix !== read.prefix
   if (!isOtherPackage && path === (expected ?? path) && indexesOf(read, path) !== null) return path
   throw new SchemaError(

@@ -12,8 +12,8 @@ export interface RegistryConnection {
   /** The URL of the registry, or several URLs of one cluster, which are tried in turn. They may include a path, a user and a password. */
   readonly url: string | readonly string[]
   /**
-   * How the application connects to its cluster. Unless the registry has its own `tls` and credentials, it is verified with the same CA, and the
-   * application authenticates as the same user. That user's secret is sent only over HTTPS, or to this machine.
+   * The application's cluster connection options. Unless the registry has its own `tls` and credentials, the cluster's
+   * CA and user are reused. That user's secret is sent only over HTTPS or to localhost.
    */
   readonly connection?: Partial<ConnectionOptions>
   /** The credentials for the registry. Default: those in `url`, or else those of `connection`. */
@@ -37,7 +37,10 @@ export interface RegistryServer {
 
 const LOOPBACK = /^(localhost|127(\.\d+){3}|\[::1\])$/
 
-/** Throws `MillraceError` CONFIG_INVALID for security options that would be ignored, or that would expose the secret of `connection`. */
+/**
+ * Resolves each URL's security options. Throws `MillraceError` CONFIG_INVALID if an option would be ignored, or would
+ * expose the secret of `connection`.
+ */
 export function registryServers(options: RegistryConnection): readonly RegistryServer[] {
   const urls = (typeof options.url === 'string' ? options.url.split(',') : options.url).map(parseUrl)
   if (options.tls !== undefined && !urls.some(({ protocol }) => protocol === 'https:'))
@@ -53,7 +56,7 @@ export function registryServers(options: RegistryConnection): readonly RegistryS
   }))
 }
 
-/** The same user or token, for HTTP. */
+/** Converts SASL credentials to HTTP credentials. */
 export function saslCredentials(sasl: SaslOptions): RegistryAuth {
   return sasl.mechanism === 'OAUTHBEARER' ? { token: sasl.token } : { username: sasl.username, password: sasl.password }
 }
@@ -79,7 +82,7 @@ function credentials(url: URL, { auth, headers = {}, connection }: RegistryConne
   )
 }
 
-/** `servername` is the name of the brokers, not of the registry. */
+/** Returns the cluster's TLS options without `servername`, which applies only to the brokers. */
 function clusterTls(tls: ConnectionOptions['tls']): TlsOptions | undefined {
   if (typeof tls !== 'object' || tls === null) return undefined
   const { servername: _, ...shared } = tls

@@ -36,16 +36,16 @@ export interface CompatibilityOptions {
   readonly version?: number | 'latest'
 }
 
-/** A risk of a change that is nevertheless compatible, such as a different decimal scale. */
+/** A warning about a schema change that is compatible but risky, such as a different decimal scale. */
 export interface SchemaWarning {
-  /** Such as `DECIMAL_SCALE_CHANGED`. */
+  /** The kind of warning, such as `DECIMAL_SCALE_CHANGED`. */
   readonly type: string
   readonly path: string
   readonly description: string
 }
 
 export interface DeleteOptions {
-  /** Also removes the schema itself, so that its records cannot be read any more. It must first be soft-deleted, without this option. */
+  /** Deletes the schema permanently, so that its records can no longer be decoded. It must be soft-deleted first. */
   readonly permanent?: boolean
 }
 
@@ -78,7 +78,7 @@ export class RegistryAdmin {
     return toRegisteredSchema(await this.http.request<Stored>(what, 'GET', `${path(subject)}/versions/${version}`))
   }
 
-  /** The latest schema of each subject, sorted by their names. */
+  /** Returns the latest schema of each subject, sorted by subject. */
   async latestSchemas(): Promise<RegisteredSchema[]> {
     const latest = new Map<string, RegisteredSchema>()
     let offset = 0
@@ -94,7 +94,9 @@ export class RegistryAdmin {
     return [...latest.values()].toSorted(bySubject)
   }
 
-  /** Null if the registry lacks this endpoint, as Redpanda's does. */
+  /**
+   * Fetches a page of the latest schemas. Resolves with null if the registry lacks this endpoint, as Redpanda's does.
+   */
   private latestFrom(offset: number): Promise<readonly Stored[] | null> {
     const path = `/schemas?latestOnly=true&offset=${offset}`
     return this.http.request<readonly Stored[]>('cannot list the schemas', 'GET', path).catch((error: unknown) => {
@@ -115,8 +117,8 @@ export class RegistryAdmin {
   }
 
   /**
-   * Throws `SchemaError` with the reason if the formats cannot use a schema. Registries accept some that no client can use, such as a .proto file with an unknown
-   * type. Nothing is registered.
+   * Throws `SchemaError` if this package cannot use a schema, and registers nothing. Registries accept some unusable
+   * schemas, such as a .proto file with an unknown type.
    */
   async checkUsable(given: SchemaToRegister): Promise<void> {
     const schema = await this.schemas.resolve(toNewSchema(given))
@@ -125,7 +127,10 @@ export class RegistryAdmin {
     language.encoder(schema, 0)
   }
 
-  /** The subjects and versions that have the schema with this id. If `subject` has it, in any context, the others may be omitted. */
+  /**
+   * Lists the subject versions that use this schema ID. If `subject` uses it in any schema context, other subjects may
+   * be omitted.
+   */
   async versionsWithId(
     id: number,
     subject?: string,
@@ -134,7 +139,7 @@ export class RegistryAdmin {
       this.http.request(`cannot list the versions with schema ${id}`, 'GET', `/schemas/ids/${id}/versions${query}`)
     if (subject === undefined) return list()
     const query = `?subject=${encodeURIComponent(subject)}`
-    // A soft-deleted version still selects the context.
+    // Include soft-deleted versions, because they still determine the schema context.
     const own = await list(`${query}&deleted=true`).catch((error: unknown) => {
       if (error instanceof RegistryError && error.status === 404) return []
       throw error
@@ -160,8 +165,9 @@ export class RegistryAdmin {
   }
 
   /**
-   * Whether the schema is compatible with the latest one of the subject, or with another version; the first one of a subject always is.
-   * `problems` has the registry's reasons if it is not. Millrace's registry adds `warnings` if a compatible change can still do harm.
+   * Checks a schema against a subject's latest version, or a given version. A subject's first schema is always
+   * compatible. `problems` lists the registry's reasons for an incompatibility. Millrace's registry adds `warnings` for
+   * compatible but risky changes.
    */
   async checkCompatibility(
     subject: string,
@@ -181,7 +187,8 @@ export class RegistryAdmin {
         body,
       )
       .catch((error: unknown) => {
-        // Confluent's registry treats the first schema of a subject as compatible; Karapace finds nothing to compare it with.
+        // Treat a subject's first schema as compatible, as Confluent's registry does. Karapace returns an error
+        // instead.
         const code = error instanceof RegistryError ? error.code : null
         if (code === NO_SUBJECT || (code === NO_VERSION && version === 'latest'))
           return { is_compatible: true, messages: [] }

@@ -22,8 +22,8 @@ export class RegistryHttp {
   }
 
   /**
-   * `what` is the prefix of an error message, such as `cannot read schema 7`. With `member`, only a response from the registry itself is trusted, not one from a proxy:
-   * a response with this member, or a 404 with an error code.
+   * Sends a request. `what` starts any error message, as in `cannot read schema 7`. `member` guards against replies
+   * from a proxy: if it is set, only a response with that property, or a 404 with a registry error code, is trusted.
    */
   async request<T>(what: string, method: string, path: string, body?: unknown, member?: 'id' | 'schema'): Promise<T> {
     const rounds = 1 + (this.options.retries ?? 3)

@@ -10,14 +10,20 @@ const USER_INFO = 'basic.auth.user.info'
 const TOKEN_SOURCE = 'bearer.auth.credentials.source'
 const TOKEN = 'bearer.auth.token'
 const CREDENTIAL_KEYS = [SOURCE, USER_INFO, TOKEN_SOURCE, TOKEN]
-/** By setting and value: the setting that has the secret, the SASL credentials of the cluster, or the URL. */
+/**
+ * Maps each value of the `credentials.source` settings to where the secret is: another setting, the cluster's SASL
+ * credentials, or the URL.
+ */
 const SOURCES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   [SOURCE]: { USER_INFO, SASL_INHERIT: 'sasl', URL: 'url' },
   [TOKEN_SOURCE]: { STATIC_TOKEN: TOKEN, SASL_OAUTHBEARER_INHERIT: 'sasl' },
 }
 
 interface Settings {
-  /** Those that are not empty. Confluent's serializers accept the credentials with and without `schema.registry.`, so that prefix is removed from them. */
+  /**
+   * The non-empty settings. The `schema.registry.` prefix is stripped from credentials, because Confluent's serializers
+   * accept both forms.
+   */
   readonly values: ReadonlyMap<string, string>
   readonly invalid: (problem: string, fix: string) => MillraceError
 }
@@ -28,7 +34,7 @@ interface Settings {
  * CONFIG_INVALID for settings that cannot be honoured.
  */
 export async function registryOptions(source: string | Readonly<Record<string, string>>): Promise<RegistryConnection> {
-  // First, because it reports a file that cannot be read.
+  // Call `clientConfig` first, because it reports an unreadable file properly.
   const { sasl, ...connection } = await clientConfig(source)
   const all = typeof source === 'string' ? await readProperties(source) : source
   const settings = registrySettings(all, typeof source === 'string' ? `${source}: ` : '')
@@ -69,7 +75,10 @@ function registrySettings(all: Readonly<Record<string, string>>, origin: string)
   return { values, invalid }
 }
 
-/** `url`: only the credentials in the URL, if it has any. `default`: those, or else the cluster's. */
+/**
+ * Chooses the registry's credentials. `url` means only those in the URL, and `default` falls back from the URL's to the
+ * cluster's.
+ */
 function credentials({ values, invalid }: Settings, sasl: ClientConfig['sasl']): RegistryAuth | 'url' | 'default' {
   const chosen = new Map([USER_INFO, TOKEN].filter((key) => values.has(key)).map((key) => [key, key]))
   for (const [key, sources] of Object.entries(SOURCES)) {
@@ -99,7 +108,10 @@ function credentials({ values, invalid }: Settings, sasl: ClientConfig['sasl']):
   throw invalid(`${USER_INFO} has no password`, 'Write it as USER:PASSWORD.')
 }
 
-/** Empty values count here: an empty `ssl.endpoint.identification.algorithm` disables hostname verification. */
+/**
+ * Reads the registry's own TLS settings. Empty values are kept, because an empty
+ * `ssl.endpoint.identification.algorithm` disables hostname verification.
+ */
 async function ownTls(all: Readonly<Record<string, string>>, { invalid }: Settings): Promise<TlsOptions | null> {
   const own = Object.entries(all).filter(([key]) => key.startsWith(`${PREFIX}ssl.`))
   const ssl = Object.fromEntries(own.map(([key, value]) => [key.slice(PREFIX.length), value]))

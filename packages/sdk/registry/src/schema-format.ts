@@ -7,8 +7,9 @@ import type { NewSchema, Schema, SchemaReference, Schemas, SchemaType } from './
 import { framed, SCHEMA_HEADERS, type SchemaKey, schemaKeyOf } from './wire-format.ts'
 
 /**
- * The subject under which a schema is registered: `topic` is `orders-value`, `record` the full name of the record, such as `shop.Order`, and
- * `topic-record` is `orders-shop.Order`. A function may return any other name; if that begins with a context such as `:.eu:`, ids are read there.
+ * How a schema's subject is named: `topic` gives `orders-value`, `record` gives `shop.Order`, and `topic-record` gives
+ * `orders-shop.Order`. A function may return any name. If the name starts with a schema context such as `:.eu:`, IDs
+ * are looked up in that context.
  */
 export type SubjectNameStrategy =
   | 'topic'
@@ -32,19 +33,19 @@ export interface SchemaFormatOptions {
   readonly subjectNameStrategy?: SubjectNameStrategy
 }
 
-/** Returns the whole record part: the schema's id and the value. */
+/** Encodes a key or value, including its schema ID prefix. */
 export type Encoder<T> = (value: T) => Uint8Array
-/** Takes the whole record part. */
+/** Decodes a key or value, given its bytes including the schema ID prefix. */
 export type Decoder<T> = (bytes: Buffer) => T
 
-/** A schema language, with its library. */
+/** The implementation of one schema language: Avro, Protobuf or JSON Schema. */
 export interface SchemaLanguage<T> {
-  /** The full name of what the schema describes, for the name of its subject. */
+  /** Returns the full name of the schema's top-level type, which subject name strategies use. */
   recordName(schema: Schema): string | null
   encoder(schema: Schema, id: number): Encoder<T>
   /** `reader` is the schema that the application expects, if it specified one. */
   decoder(writer: Schema, reader: Schema | null): Decoder<T>
-  /** Returns `resolve` of `ReaderSchema`, in a language that has defaults. */
+  /** Builds `ReaderSchema.resolve`. Only schema languages with default values implement this. */
   resolver?(reader: Schema): (value: unknown) => unknown
 }
 
@@ -54,10 +55,10 @@ const NAMES: Readonly<Record<SchemaType, string>> = {
   JSON: 'JSON Schema, registry.json()',
 }
 
-/** For applications that decode bytes without a context. */
+/** The default context, for applications that call `decode` without one. */
 const NO_HEADERS: FormatContext = { topic: '', part: 'value' }
 
-/** A format of the client. Encoders and decoders are compiled once for each schema. */
+/** A client `Format` backed by a schema registry. Encoders and decoders are compiled once per schema. */
 export class SchemaFormat<T> implements Format<T> {
   readonly describedBy = SCHEMA_HEADERS
   private readonly schemas: Schemas
@@ -70,13 +71,13 @@ export class SchemaFormat<T> implements Format<T> {
     value: new LoadingCache<string, Encoder<T>>(),
   }
   private readonly decoders = new LoadingCache<SchemaKey, Decoder<T>>()
-  /** A function can name another context for each topic, in which the same ids mean other schemas. */
+  /** Decoders per topic. A subject name function can give each topic its own schema context, with its own IDs. */
   private readonly decodersOfTopics = {
     key: new Map<string, LoadingCache<SchemaKey, Decoder<T>>>(),
     value: new Map<string, LoadingCache<SchemaKey, Decoder<T>>>(),
   }
 
-  /** Without a type each record may have another one. */
+  /** If `type` is null, each record may use a different schema language. */
   constructor(
     schemas: Schemas,
     type: SchemaType | null,
@@ -108,7 +109,7 @@ export class SchemaFormat<T> implements Format<T> {
 
   prepareDecode(bytes: Uint8Array, context: FormatContext = NO_HEADERS): Promise<void> | undefined {
     const key = schemaKeyOf(bytes, context)
-    // Without a schema `decode` throws, for this record.
+    // A record without a schema ID needs no loading. `decode` reports the error for it.
     const decoders = this.decoderCache(context)
     if (key === null || decoders.get(key) !== undefined) return undefined
     return settled(decoders.load(key, () => this.newDecoder(key, context)))
@@ -165,7 +166,7 @@ export class SchemaFormat<T> implements Format<T> {
     if (id !== undefined) return { id, schema: await this.schemas.withId(id, await this.subjectOfIds(context)) }
     if (given === null) return this.schemas.latest(this.subject(context, null))
     const subject = this.subject(context, await this.recordName(given, context))
-    // The id and the encoder must have the same references.
+    // Pin the references, so that the registered ID and the encoder use the same versions.
     const pinned = await this.schemas.pinReferences(given, subject)
     const schema = await this.schemas.resolve(pinned, subject)
     return { id: await this.schemas.resolveId(subject, pinned, register !== false), schema }
@@ -176,14 +177,17 @@ export class SchemaFormat<T> implements Format<T> {
     return (await this.loadLanguage(given.type)).recordName(schema)
   }
 
-  /** The subject in whose context ids are looked up. */
+  /** Returns the subject that determines the schema context in which IDs are looked up. */
   private async subjectOfIds(context: FormatContext): Promise<string> {
     const { given } = this
     const needsName = given !== null && typeof this.options.subjectNameStrategy === 'function'
     return this.ownSubject(context, needsName ? await this.recordName(given, context) : null)
   }
 
-  /** The subject that a strategy function returns, as only a function can add a context. Empty without one, or if it throws: it may need a name that only producers know. */
+  /**
+   * Returns the subject from a custom strategy function, the only strategy that can add a schema context. Returns an
+   * empty string if there is no function or it throws, since it may need a record name that only producers know.
+   */
   private ownSubject(context: FormatContext, recordName: string | null): string {
     const strategy = this.options.subjectNameStrategy
     try {
@@ -219,7 +223,7 @@ export class SchemaFormat<T> implements Format<T> {
   }
 }
 
-/** For a caller that may never await the promise. */
+/** Returns a promise that causes no unhandled rejection if the caller never awaits it. */
 function settled(loading: Promise<unknown>): Promise<void> {
   const done = loading.then(() => {})
   done.catch(() => {})

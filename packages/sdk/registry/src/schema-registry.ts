@@ -40,8 +40,8 @@ export class SchemaRegistry {
   }
 
   /**
-   * Returns an Avro format for the `key` or `value` of a producer or consumer. Without a type parameter, the type
-   * follows from a schema that is a literal, unless `dates` is false.
+   * Returns an Avro format for the `key` or `value` of a producer or consumer. Without a type parameter, the value type
+   * is inferred from a literal schema, unless `dates` is false.
    */
   // oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- with two of them, avro<Order>() means the other signature
   avro<const S extends AvroSchema, _Inferred extends true>(
@@ -59,7 +59,10 @@ export class SchemaRegistry {
     return new SchemaFormat<T>(this.schemas, 'PROTOBUF', this.withStrategy(options), () => loadProtobuf<T>(options))
   }
 
-  /** JSON that is validated against a JSON schema. Without a type parameter the type follows from a schema that is a literal. */
+  /**
+   * Returns a format for JSON that is validated against a JSON schema. Without a type parameter, the value type is
+   * inferred from a literal schema.
+   */
   // oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- as for Avro
   json<const S extends { readonly type: string }, _Inferred extends true>(
     options: SchemaFormatOptions & { readonly schema: S },
@@ -71,15 +74,18 @@ export class SchemaRegistry {
   }
 
   /**
-   * The values of all languages as JSON text, for tools that show and write any record. Each record is decoded by its own schema; without `type` and
-   * `schema`, records are written with the latest schema of their subject. Bytes are `{"base64": "…"}`, dates and times are strings with full precision.
+   * Returns a format that represents values of any schema language as JSON text, for generic tools. Each record is
+   * decoded with its own schema. Without `type` and `schema`, records are written with their subject's latest schema.
+   * Bytes are `{"base64": "…"}`, and dates and times are strings with full precision.
    */
   jsonText(options: JsonTextOptions = {}): Format<string> {
     check('registry.jsonText', JSON_TEXT_OPTIONS, options)
     return this.exactFormat(options, async () => (await import('./json-text/json-text.ts')).loadJsonText)
   }
 
-  /** The same values as `jsonText()`, but typed, for tools that compare them: with `Decimal`, `Instant`, bigints and bytes. */
+  /**
+   * Like `jsonText()`, but returns typed values (`Decimal`, `Instant`, bigint and bytes), for tools that compare them.
+   */
   values(options: JsonTextOptions = {}): Format<RecordValue> {
     check('registry.values', JSON_TEXT_OPTIONS, options)
     return this.exactFormat(options, async () => (await import('./json-text/json-text.ts')).loadValues)

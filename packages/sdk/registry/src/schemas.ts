@@ -5,7 +5,10 @@ import type { SchemaKey } from './wire-format.ts'
 
 export type SchemaType = 'AVRO' | 'PROTOBUF' | 'JSON'
 
-/** A schema that another one uses, under the name that it has there: the full name of an Avro type, the path of an imported .proto file, or the URI of a `$ref`. */
+/**
+ * A reference to another schema. `name` is the full name of an Avro type, the path of an imported .proto file, or the
+ * URI of a `$ref`.
+ */
 export interface SchemaReference {
   readonly name: string
   /** The subject under which the referenced schema is registered. Default: `name`. */
@@ -18,7 +21,7 @@ export interface SchemaReference {
   readonly references?: readonly SchemaReference[]
 }
 
-/** A schema with all that it refers to. */
+/** A schema with all its references resolved. */
 export interface Schema {
   readonly type: SchemaType
   readonly text: string
@@ -31,7 +34,7 @@ export interface NewSchema {
   readonly references?: readonly SchemaReference[] | undefined
 }
 
-/** The subject and version of a schema. */
+/** A reference that is pinned to a subject and version. */
 export interface Pin {
   readonly name: string
   readonly subject: string
@@ -57,7 +60,10 @@ export class Schemas {
     this.http = http
   }
 
-  /** Each context has its own ids. If `subject` names no context, the registry looks for one in which the subject has this id. A GUID can belong to any context. */
+  /**
+   * Fetches a schema by ID or GUID. IDs are scoped to a schema context, and GUIDs are not. If `subject` names no
+   * context, the registry searches for one in which the subject has this ID.
+   */
   withId(id: SchemaKey, subject = ''): Promise<Schema> {
     const read = (path: string): Promise<Stored> =>
       this.http.request<Stored>(`cannot read schema ${id}`, 'GET', `/schemas/${path}`, undefined, 'schema')
@@ -68,7 +74,8 @@ export class Schemas {
     const context = subjectContext(subject)
     return this.byId.load(`${id} ${context || subject}`, async () => {
       const stored = await read(`ids/${id}?subject=${encodeURIComponent(subject)}`).catch((error: unknown) => {
-        // Another registry may insist that the subject has the id, which a dead-letter topic's does not.
+        // Retry without the subject. Some registries require the ID to belong to it, which fails for a dead letter
+        // topic.
         if (context === '' && error instanceof RegistryError && error.status === 404) return read(`ids/${id}`)
         throw error
       })
@@ -81,7 +88,7 @@ export class Schemas {
     return { id: stored.id, schema: await this.complete(stored, subject) }
   }
 
-  /** Registers a schema, or with `register: false` finds the id that it has. Registering one that exists returns its id. */
+  /** Returns a schema's ID, registering the schema first if it is new and `register` is true. */
   async resolveId(subject: string, schema: NewSchema, register: boolean): Promise<number> {
     if (!register) return (await this.find(subject, schema)).id
     const what = `cannot register the schema of ${subject}`
@@ -97,7 +104,10 @@ export class Schemas {
     return this.http.request<Stored>(what, 'POST', `/subjects/${encodeURIComponent(subject)}`, body, 'id')
   }
 
-  /** The schema of the subject `owner`, with each reference to the latest version pinned, because that may change before the next request. */
+  /**
+   * Pins unversioned references to their current latest version, which could otherwise change between requests. `owner`
+   * is the schema's subject.
+   */
   async pinReferences(schema: NewSchema, owner: string): Promise<NewSchema> {
     const pin = (references: readonly SchemaReference[] | undefined, owner: string): Promise<SchemaReference[]> =>
       Promise.all(
@@ -110,7 +120,7 @@ export class Schemas {
     return { ...schema, references: await pin(schema.references, owner) }
   }
 
-  /** The schema with the texts of its references, without registering any. */
+  /** Loads the texts of a schema's references, without registering anything. */
   async resolve({ type, schema, references = [] }: NewSchema, owner = ''): Promise<Schema> {
     const resolved = references.map(async ({ name, subject = name, version, schema, references }) => ({
       name,
@@ -144,7 +154,7 @@ export class Schemas {
 
   private version(subject: string, version: number | 'latest'): Promise<Stored> {
     const path = `/subjects/${encodeURIComponent(subject)}/versions/${version}`
-    // A schema that was deleted may still be in use by others.
+    // Include deleted versions, because other schemas may still refer to them.
     const deleted = version === 'latest' ? '' : '?deleted=true'
     return this.http.request<Stored>(
       `cannot read version ${version} of ${subject}`,
@@ -155,7 +165,7 @@ export class Schemas {
     )
   }
 
-  /** `owner` is the subject under which the schema was read. Each reference is read once. */
+  /** Loads all references of a stored schema, each only once. `owner` is the subject under which it was read. */
   private async complete(root: Stored, owner: string): Promise<Schema> {
     const versions = new Map<string, Stored | null>()
     const read = async (stored: Stored, owner: string): Promise<void> => {
@@ -173,7 +183,7 @@ export class Schemas {
   }
 }
 
-/** `:.eu:` of the subject `:.eu:orders`; empty for one in the context of the registry URL. */
+/** Returns a subject's context prefix, such as `:.eu:` for `:.eu:orders`, or an empty string if it has none. */
 function subjectContext(subject: string): string {
   return /^:\.[^:]*:/.exec(subject)?.[0] ?? ''
 }
@@ -190,7 +200,7 @@ function referencePins({ references }: Stored, owner: string): readonly (Pin & {
   })
 }
 
-/** The schema with its references, which `versions` has by their keys. */
+/** Links a schema to its references, which must already be loaded into `versions`. */
 function linkReferences(root: Stored, owner: string, versions: ReadonlyMap<string, Stored>): Schema {
   const known = new Map<string, Schema | null>()
   const link = (stored: Stored, owner: string): Schema => {
@@ -208,12 +218,11 @@ function linkReferences(root: Stored, owner: string, versions: ReadonlyMap<strin
   return link(root, owner)
 }
 
-/** A file from Windows may begin with a byte order mark, which would make it another schema. */
+/** Returns a schema's text without the byte order mark that Windows may add, which would make it a different schema. */
 function schemaText(schema: string | object): string {
   return typeof schema === 'string' ? schema.replace(/^\uFEFF/, '') : JSON.stringify(schema)
 }
 
-/** The JSON of a JSON schema. */
 export function parseJson({ text }: Schema): unknown {
   try {
     return JSON.parse(text)

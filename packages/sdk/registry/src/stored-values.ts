@@ -1,4 +1,4 @@
-// Completes values that were decoded with an earlier schema. Fields that the schema no longer has are kept.
+// Adds missing fields to values that were decoded with an earlier schema. Fields that were since removed are kept.
 import type { Type, types } from 'avsc'
 import type { Type as Message } from 'protobufjs'
 import type { RecordField } from './avro-records.ts'

@@ -7,7 +7,9 @@ const MAGIC = 0
 /** The length of the magic byte and the id. */
 export const PREFIX_BYTES = 5
 
-/** A header may carry this instead, usually with the magic byte 1 and the schema's GUID. The record then has only the value. */
+/**
+ * The headers that can identify the schema instead of a prefix, usually with the magic byte 1 and the schema's GUID.
+ */
 export const SCHEMA_HEADERS = { key: '__key_schema_id', value: '__value_schema_id' } as const
 const MAGIC_OF_GUID = 1
 const GUID_PREFIX_BYTES = 17
@@ -25,7 +27,7 @@ export function writePrefix(bytes: Buffer, id: number): void {
   bytes.writeUInt32BE(id, 1)
 }
 
-/** Throws for bytes that were not written with a schema registry. */
+/** Reads the schema ID from the prefix. Throws if the bytes are not in Confluent's wire format. */
 export function schemaIdOf(bytes: Buffer): number {
   if (bytes.length >= PREFIX_BYTES && bytes[0] === MAGIC) return bytes.readUInt32BE(1)
   throw withoutId(bytes)
@@ -38,7 +40,10 @@ function withoutId(bytes: Buffer): SchemaError {
   )
 }
 
-/** The schema id of a key or value, from a header or else its first bytes; null if it has none. Numeric keys also begin with zeros, and no schema has the id 0. */
+/**
+ * Returns the schema ID or GUID from a header or the prefix, or null if there is none. ID 0 counts as none, because no
+ * schema has it and plain numeric keys also start with zeros.
+ */
 export function schemaKeyOf(bytes: Uint8Array, context: HeaderContext): SchemaKey | null {
   const header = readSchemaHeader(context)
   if (header !== null) return header.key
@@ -47,7 +52,10 @@ export function schemaKeyOf(bytes: Uint8Array, context: HeaderContext): SchemaKe
   return id === 0 ? null : id
 }
 
-/** The schema id of a key or value, and its bytes in the header-less layout, with a five-byte prefix. Throws if it has no schema id. */
+/**
+ * Returns the schema ID of a key or value, and its bytes with a five-byte prefix even if the ID came from a header.
+ * Throws if there is no schema ID.
+ */
 export function framed(bytes: Uint8Array, context: HeaderContext): { readonly key: SchemaKey; readonly bytes: Buffer } {
   const buffer = asBuffer(bytes)
   const header = readSchemaHeader(context)
@@ -58,7 +66,7 @@ export function framed(bytes: Uint8Array, context: HeaderContext): { readonly ke
   return { key, bytes: buffer }
 }
 
-/** The last header with that name wins, as in Confluent's deserializers. */
+/** Reads the schema header. If it is repeated, the last one wins, as in Confluent's deserializers. */
 function readSchemaHeader({
   part,
   headers,
@@ -73,9 +81,9 @@ function readSchemaHeader({
   return { key, indexes: header.subarray(GUID_PREFIX_BYTES) }
 }
 
-/** The path to a message in its file, each step as an index among the messages of its level: `[2, 0]` is the first one inside the third. */
+/** Encodes a message's position in its file. `[2, 0]` means the first message nested in the third top-level message. */
 export function writeMessageIndexes(indexes: readonly number[]): Buffer {
-  // The first message of a file is so frequent that its list `[0]` is written as an empty one.
+  // The wire format abbreviates the common case `[0]`, the file's first message, as an empty list.
   const numbers = indexes.length === 1 && indexes[0] === 0 ? [0] : [indexes.length, ...indexes]
   const bytes: number[] = []
   for (const number of numbers) {

@@ -88,7 +88,7 @@ const BYTES = { type: 'bytes' } as const
 test('bytes follow the schema id directly, as in the serializers of Confluent', async () => {
   await using server = await FakeRegistry.start()
   const format = schemaRegistry({ url: server.url }).avro({ schema: BYTES })
-  // Some of these begin with what could be their own length.
+  // Some of these values start with bytes that look like a valid length prefix.
   for (const value of ['', '00', '0241', '0a68656c6c6f', 'ff', '8001'.repeat(500)].map((hex) =>
     Buffer.from(hex, 'hex'),
   )) {

@@ -12,7 +12,10 @@ interface Stored {
   readonly references?: readonly unknown[]
 }
 
-/** What the next requests get instead of an answer: a status, a refusal, a web page, a gateway without a route, a redirect to the same path, a closed connection, or nothing. */
+/**
+ * A failure to inject instead of a response: an HTTP status, a registry error, a web page, a gateway error, a redirect
+ * to the same path, a closed connection, or silence.
+ */
 type Failure = number | Refusal | 'page' | 'no route' | 'moved' | 'close' | 'silence'
 
 export class Refusal extends Error {
@@ -26,10 +29,13 @@ export class Refusal extends Error {
   }
 }
 
-/** A schema registry in memory, with the answers of Confluent's: paths, codes, and compatibility of Avro schemas with the latest version. */
+/**
+ * An in-memory schema registry with Confluent's paths and error codes. It checks Avro schemas for compatibility with
+ * the latest version.
+ */
 export class FakeRegistry {
   readonly url: string
-  /** `GET /subjects`, … */
+  /** The requests received so far, such as `GET /subjects`. */
   readonly requests: string[] = []
   readonly authorizations: (string | undefined)[] = []
   readonly failures: Failure[] = []
@@ -137,7 +143,7 @@ export class FakeRegistry {
       )
     const id = same?.id ?? 1 + this.versions.reduce((max, stored) => Math.max(max, stored.id), 0)
     const version = 1 + this.versions.filter((stored) => stored.subject === subject).length
-    // Avro is the type that is not written.
+    // Registries omit `schemaType` for Avro.
     const type = schemaType === 'AVRO' ? {} : { schemaType }
     this.versions.push({ subject, version, id, schema, ...type, ...(references.length === 0 ? {} : { references }) })
     return id

@@ -39,7 +39,7 @@ test.each(cases)("a value becomes the same bytes as in Confluent's client: $name
   await format.prepareEncode?.(value, context)
   const encoded = Buffer.from(format.encode(value, context))
   expect(encoded.readUInt32BE(1)).toBeGreaterThan(0)
-  // The ids depend on the registry, and Python's JSON is spaced in its own way.
+  // Ignore the schema IDs, which depend on the registry, and the JSON whitespace, which differs in Python.
   const [ours, theirs] = [encoded, bytes].map((all) => {
     const payload = all.subarray(5)
     return name === 'json' ? JSON.parse(payload.toString()) : payload.toString('hex')

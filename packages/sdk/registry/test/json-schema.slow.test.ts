@@ -70,7 +70,7 @@ test.each([
   await expect(encode(reader, '{"name":"a",".":1}').then(() => encode(reader, '{"name":"."}'))).rejects.toThrow('must')
 })
 
-/** As the .NET library NJsonSchema writes it. */
+/** A schema as the .NET library NJsonSchema generates it. */
 const ofDotNet = {
   $schema: 'http://json-schema.org/draft-04/schema#',
   id: 'https://example.com/order.json',

@@ -31,7 +31,7 @@ test.each([
   expect(Buffer.from(again).toString('hex')).toBe(bytes.toString('hex'))
 })
 
-/** The text after it was written and read with a schema. */
+/** Encodes a JSON text with a schema, and decodes it again. */
 async function through(options: JsonTextOptions, text: string): Promise<string> {
   await using server = await FakeRegistry.start()
   const registry = schemaRegistry({ url: server.url })

@@ -1,4 +1,4 @@
-// What programs get from the client's formats is a promise: released versions return the same values.
+// These tests pin the JavaScript values that the formats return, which must not change between releases.
 import type { Format } from '@millrace/client'
 import { expect, test } from 'vitest'
 import { type SchemaRegistry, schemaRegistry } from '../src/index.ts'
@@ -7,14 +7,14 @@ import { decode, encode } from './round-trip.ts'
 
 const AT = new Date('2026-01-31T12:00:00.004Z')
 
-/** What a program reads after it has written a value. */
+/** Encodes a value with a format, and decodes it again. */
 async function through(formatOf: (registry: SchemaRegistry) => Format<unknown>, value: unknown): Promise<unknown> {
   await using server = await FakeRegistry.start()
   const format = formatOf(schemaRegistry({ url: server.url }))
   return await decode(format, await encode(format, value))
 }
 
-/** Each row has a field's name, its type, what is written, and what is read if that differs. */
+/** Each row has a field's name, its type, the value to write, and the expected result if it differs. */
 type Rows<Type> = readonly (readonly [name: string, type: Type, written: unknown, read?: unknown])[]
 
 const written = (rows: Rows<unknown>): object => Object.fromEntries(rows.map(([name, , value]) => [name, value]))
@@ -74,7 +74,7 @@ test('JSON Schema has numbers, and bigints only for long integers', async () => 
 })
 
 test('the fields of a compiled Protobuf file have the names in JSON that it has', async () => {
-  // message M { string line_1 = 1; }, for which the compiler notes `line1`
+  // The compiled form of `message M { string line_1 = 1; }`, in which the field's JSON name is `line1`.
   const file = '0a0161221a0a014d12150a066c696e655f3118012001280952056c696e6531620670726f746f33'
   const schema = Buffer.from(file, 'hex').toString('base64')
   expect(await through((registry) => registry.protobuf({ schema }), { line1: 'a' })).toStrictEqual({ line1: 'a' })

@@ -11,7 +11,7 @@ const pin = (name: string, subject = name): object => ({ name, subject, version:
 const path = (subject: string, version: number | string = 1): string =>
   `/subjects/${encodeURIComponent(subject)}/versions/${version}`
 
-/** Two subjects of one name. */
+/** Two subjects with the same name in different schema contexts. */
 const CURRENCIES = Object.fromEntries(
   [1, 'latest'].flatMap((version) => [
     [path('Currency', version), { version: 1, schema: currency('USD', 'EUR') }],

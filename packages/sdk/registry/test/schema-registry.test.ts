@@ -45,7 +45,7 @@ test('with the registry down known schemas go on working, and unknown ones are a
   expect(await decode(format, await encode(format, { id: 2 }))).toStrictEqual({ id: 2 })
   const unknown = Buffer.from('000000000902', 'hex')
   await expect(decode(format, unknown)).rejects.toMatchObject({ code: 'UNREACHABLE', retriable: true })
-  // Nobody waits for this one.
+  // A failed load that nobody awaits must not cause an unhandled rejection.
   void format.prepareDecode?.(unknown, ORDERS)
   await new Promise(setImmediate)
 })

@@ -5,7 +5,7 @@ import { FakeRegistry } from './fake-registry.ts'
 
 const CONTEXT = { topic: 'orders', part: 'value' } as const
 
-/** Returns a value that `old` has written, as `next` gets it from the state and from the topic. */
+/** Writes a value with `old`, and returns what `next` reads from stored state and from the topic. */
 async function readBoth(old: Format<unknown>, next: Format<unknown>, value: unknown): Promise<unknown[]> {
   await old.prepareEncode?.(value, CONTEXT)
   const bytes = old.encode(value, CONTEXT)

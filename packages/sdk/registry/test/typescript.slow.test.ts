@@ -18,7 +18,7 @@ beforeAll(() => {
 })
 afterAll(() => rmSync(directory, { recursive: true }))
 
-/** What the compiler says about a program that uses the types. */
+/** Compiles a program against the generated types, and returns the compiler's output. */
 function compile(types: string, program: string): string {
   writeFileSync(join(directory, 'types.ts'), types)
   writeFileSync(join(directory, 'program.ts'), `import type { Subjects } from './types.ts'\n${program}`)
@@ -37,7 +37,7 @@ function compile(types: string, program: string): string {
   return status === 0 ? '' : `${status}: ${stdout.toString()}`
 }
 
-/** The value as an expression. Properties that the type does not have are errors in one. */
+/** Formats a value as a TypeScript literal, so that the compiler also reports excess properties. */
 function expression(value: unknown): string {
   if (typeof value === 'bigint') return `${value}n`
   if (value instanceof Date) return `new Date(${value.getTime()})`

@@ -1,12 +1,14 @@
 import { checkLength, checkNesting, InvalidSchema } from './limits.ts'
 
-/** `JSON.rawJSON` and the source of a number, which TypeScript does not know yet. */
+/** TypeScript has no types yet for `JSON.rawJSON`, nor for a reviver's access to the source text. */
 const { rawJSON } = JSON as unknown as { readonly rawJSON: (text: string) => object }
 
-/** A string or a structural character. Only for JSON that is known to be valid: with a missing quote, matching would take very long. */
+/**
+ * Matches a string or a bracket. Use it only on valid JSON, because an unterminated string makes matching very slow.
+ */
 const TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|[[\]{}]/g
 
-/** Parses JSON. `numbers` may keep what a number would lose. */
+/** Parses JSON. The `numbers` callback receives each number's source text, so that it can preserve precision. */
 export function parseJson(text: string, numbers?: (source: string, value: number) => unknown): unknown {
   checkLength(text)
   try {
@@ -22,10 +24,10 @@ export function parseJson(text: string, numbers?: (source: string, value: number
   }
 }
 
-/** A string or a comment. Each may be unterminated, so that matching stays linear. */
+/** Matches a string or a comment. Unterminated ones match too, which keeps the running time linear. */
 const TEXT_OR_COMMENT = /"[^"\\]*(?:\\[^][^"\\]*)*"?|\/\*(?:[^]*?\*\/|[^]*)|\/\/[^\n]*/g
 
-/** Avro for Java allows comments in its schemas, and many files begin with one about the licence. */
+/** Strips comments, which Avro for Java allows in schemas. Many files start with a licence comment. */
 export function withoutComments(text: string): string {
   return text.replaceAll(TEXT_OR_COMMENT, (token) => (token.startsWith('"') ? token : ' '))
 }
@@ -39,7 +41,9 @@ function nestingDepth(json: string): number {
   return max
 }
 
-/** Strips the white space from valid JSON. Members keep their order, and numbers their digits, which objects of JavaScript would change. */
+/**
+ * Strips the whitespace from valid JSON. It works on the text, because parsing could reorder members and change digits.
+ */
 export function compactJson(text: string): string {
   return text.replaceAll(/"[^"\\]*(?:\\.[^"\\]*)*"|\s+/g, (token) =>
     token.startsWith('"') ? (token.includes('\\') ? JSON.stringify(JSON.parse(token)) : token) : '',
@@ -51,14 +55,14 @@ export function sortedJson(value: unknown): string {
   return JSON.stringify(sortKeys(value))
 }
 
-/** The text with sorted members, and with numbers in their shortest form unless that has another value. */
+/** Normalizes JSON by sorting its members and shortening its numbers, where that does not change their value. */
 export function normalizedJson(text: string): string {
   const exact = (source: string, value: number): unknown =>
     significantDigits(source) === significantDigits(String(value)) ? exactInteger(source, value) : rawJSON(source)
   return sortedJson(parseJson(text, exact))
 }
 
-/** Without sign, point and exponent, and without leading and trailing zeros. */
+/** Returns a number's digits without sign, decimal point, exponent, or leading and trailing zeros. */
 function significantDigits(number: string): string {
   return /[1-9](?:\d*[1-9])?/.exec(number.replace(/e.*/i, '').replace('.', ''))?.[0] ?? ''
 }
@@ -74,20 +78,20 @@ function isExact(value: object): boolean {
   return 'rawJSON' in value && Object.getPrototypeOf(value) === null
 }
 
-/** Parses JSON whose large integers keep all digits. */
+/** Parses JSON without rounding large integers. */
 export function parseExactJson(text: string): unknown {
-  // Most schemas have none, and are read faster without this.
+  // Most schemas have no large integers, so skip the slower exact parsing for them.
   return /\d{16}/.test(text) ? parseJson(text, exactInteger) : parseJson(text)
 }
 
-/** The value of a number that kept its digits, a bigint for an integer; other values are unchanged. */
+/** Converts a raw JSON number to a bigint if it is an integer, or else to a number. Other values are unchanged. */
 export function unwrapNumber(value: unknown): unknown {
   if (typeof value !== 'object' || value === null || !isExact(value)) return value
   const { rawJSON: digits } = value as { readonly rawJSON: string }
   return /^-?\d+$/.test(digits) ? BigInt(digits) : Number(digits)
 }
 
-/** Integers that a number would round keep all digits. */
+/** Keeps an integer as raw JSON if a JavaScript number would round it. */
 function exactInteger(source: string, value: number): unknown {
   return Number.isSafeInteger(value) || !/^-?\d+$/.test(source) ? value : rawJSON(source)
 }

@@ -1,4 +1,4 @@
-/** A schema that another one refers to by this name, such as the path of an import, with its own references. */
+/** A referenced schema, with the name that refers to it (such as an import path) and its own references. */
 export interface ResolvedReference {
   readonly name: string
   readonly schema: string
@@ -12,14 +12,17 @@ export class InvalidSchema extends Error {
 
 // Any client may send a schema, so these limits keep one request from blocking the node. They are far above what applications use.
 
-/** The brokers' default maximum record size: larger schemas could not be stored. */
+/** The maximum length of a schema. A longer one would exceed the brokers' default record size limit. */
 const MAX_CHARACTERS = 1_048_576
 /** The maximum nesting depth. Parsers and comparisons recurse for each level. */
 const MAX_NESTING = 500
 const MAX_REFERENCES = 1000
 const MAX_IN_REFERENCES = 4 * MAX_CHARACTERS
 
-/** With its package or namespace. The registry writes this name wherever the type is used, so that long ones could make its responses very large. */
+/**
+ * The maximum length of a fully qualified name. The registry repeats it at each use of the type, so long names could
+ * inflate responses.
+ */
 const MAX_IN_NAME = 1000
 
 export function checkNameLength(fullName: string): void {
@@ -36,7 +39,7 @@ export function checkNesting(depth: number, max = MAX_NESTING): void {
   if (depth > max) throw new InvalidSchema(`the schema is nested deeper than ${max} levels`)
 }
 
-/** All references, each name once. Those that others need come before them. */
+/** Returns all transitive references without duplicates, dependencies first. */
 export function allReferences(references: readonly ResolvedReference[]): readonly ResolvedReference[] {
   const found = new Map<string, ResolvedReference | null>()
   let characters = 0
@@ -49,7 +52,7 @@ export function allReferences(references: readonly ResolvedReference[]): readonl
     characters += reference.schema.length
     if (characters > MAX_IN_REFERENCES)
       throw new InvalidSchema(`the references of the schema have more than ${MAX_IN_REFERENCES} characters together`)
-    // Added before its own references, so that the search terminates even if references form a cycle.
+    // Mark the reference before following its own references, so that a cycle terminates.
     found.set(reference.name, null)
     for (const needed of reference.references) add(needed, depth + 1)
     found.delete(reference.name)

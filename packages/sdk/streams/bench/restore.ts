@@ -1,4 +1,5 @@
-// How long a worker needs that has lost its disk: with a snapshot, and with the changelog alone. `node packages/sdk/streams/bench/restore.ts --megabytes 100 --folder /tmp`
+// Measures how long a worker takes to restore its state after losing its disk, with and without a snapshot.
+// `node packages/sdk/streams/bench/restore.ts --megabytes 100 --folder /tmp`
 import { randomBytes } from 'node:crypto'
 import { rmSync } from 'node:fs'
 import { mkdir, mkdtemp, readdir, rm, stat } from 'node:fs/promises'
@@ -16,12 +17,15 @@ const { values: given } = parseArgs({
 const PARTITIONS = 4
 const VALUE_BYTES = 1000
 const RECORDS = Math.ceil((Number(given.megabytes) * 1e6) / VALUE_BYTES)
-/** So many records are processed before the others are in the changelog, and as many after the snapshot. */
+/**
+ * The number of records that a worker really processes: once before the changelog is filled, and again after the
+ * snapshot.
+ */
 const PROCESSED = Math.ceil(RECORDS / 100)
 const AT_ONCE = 2000
-/** So many keys are looked up after each restore. */
+/** The number of keys that are looked up after each restore. */
 const CHECKED = 100
-/** Slices of it cannot be compressed. */
+/** Random bytes from which incompressible values are sliced. */
 const NOISE = randomBytes(16 << 20)
 
 /** The latest value of each key. */
@@ -55,7 +59,7 @@ function isRunning({ tasks }: Worker): boolean {
   return tasks.length === PARTITIONS && tasks.every(({ state }) => state === 'running')
 }
 
-/** Starts a worker. Returns the seconds until it has restored its state, and ends it after `then`. */
+/** Starts a worker, runs `then` and stops the worker. Returns the time that its restore took, in seconds. */
 async function runWorker(options: RunOptions, then: (worker: Worker) => Promise<void>): Promise<number> {
   const start = performance.now()
   await using worker = await latest().run(options)
@@ -70,7 +74,7 @@ async function caughtUp(worker: Worker): Promise<void> {
   while ((await worker.metrics()).tasks.some(({ inputs }) => inputs.some(({ lag }) => lag !== 0))) await sleep(200)
 }
 
-/** Throws if a key is missing. The last one was written after the snapshot. */
+/** Throws if a key is missing from the state. This includes the last key, which was written after the snapshot. */
 async function check(worker: Worker): Promise<void> {
   const last = RECORDS + PROCESSED - 1
   const store = worker.store<Uint8Array>('by-key')
@@ -105,8 +109,8 @@ class Events {
 }
 
 /**
- * Writes the changelog itself, with the records that a worker would have written: it would need most of the time for processing them. A first worker creates the
- * topics, and the offsets of the group.
+ * Writes the changelog records directly, because having a worker produce them would dominate the run time. A worker
+ * runs first only to create the topics and the group's offsets.
  */
 async function fill(client: Client, options: RunOptions): Promise<void> {
   await client.admin.createTopic({ name: 'values', partitions: PARTITIONS })

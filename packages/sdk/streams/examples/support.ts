@@ -6,7 +6,7 @@ interface Message {
   readonly text: string
 }
 
-/** It is downloaded once, and runs in this process. */
+/** The model is downloaded once, and runs in this process. */
 const model = await pipeline('feature-extraction', 'Xenova/all-MiniLM-L6-v2', { dtype: 'q8' })
 
 /** Texts with a similar meaning get similar vectors. */

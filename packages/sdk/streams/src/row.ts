@@ -9,7 +9,7 @@ export interface StreamRecord<K = unknown, V = unknown> {
   readonly headers: readonly RecordHeader[]
 }
 
-/** A user function. It gets the value first, because most need nothing else. */
+/** A user function. The value is its first argument, because most functions need nothing else. */
 export type RecordFunction<K, V, R> = (value: V, record: StreamRecord<K, V>) => R
 
 export const NO_HEADERS: readonly RecordHeader[] = Object.freeze([])
@@ -30,9 +30,12 @@ export class Row<K = unknown, V = unknown> implements StreamRecord<K, V> {
   readonly value: V
   readonly timestamp: number
   readonly headers: readonly RecordHeader[]
-  /** Whether a table has no value only because a function has failed. Output topics keep the last value. */
+  /** Whether the value is null only because a user function failed. Output topics then keep their last value. */
   readonly isLost: boolean
-  /** The JSON as it was read, until a step returns another value. It can contain numbers that JavaScript would round. */
+  /**
+   * The original JSON bytes, kept until a step returns a different value. They preserve numbers that JavaScript would
+   * round.
+   */
   readonly bytes: Uint8Array | null
   private readonly before: V | null | OldValue<V>
 
@@ -48,7 +51,7 @@ export class Row<K = unknown, V = unknown> implements StreamRecord<K, V> {
     this.before = old
   }
 
-  /** The same, with a mutable value. */
+  /** Returns this row with a deep copy of its value, which the caller may mutate. */
   copy(): Row<K, V> {
     if (typeof this.value !== 'object' || this.value === null) return this
     const { timestamp, headers, bytes, before } = this
@@ -66,13 +69,16 @@ export class Row<K = unknown, V = unknown> implements StreamRecord<K, V> {
     return (this.before instanceof OldValue ? this.before.wasEmitted?.() : undefined) ?? this.old !== null
   }
 
-  /** The old value as today's functions compute it. A step that must retract it exactly keeps `EmittedRows`. */
+  /**
+   * The old value, as computed by the current version's functions. A step that must retract exactly what it emitted
+   * uses `EmittedRows` instead.
+   */
   get old(): V | null {
     return this.before instanceof OldValue ? this.before.compute() : this.before
   }
 }
 
-/** How an error describes a timer, or the window that it closes. */
+/** Returns the placeholder record that an error reports for a timer or a closing window. */
 export function timerRow(key: unknown, timestamp: number): StreamRecord {
   return { key, value: null, timestamp, headers: NO_HEADERS }
 }
@@ -99,19 +105,19 @@ export function isTime(ms: unknown): ms is number {
   return typeof ms === 'number' && Math.abs(ms) <= LAST_TIME
 }
 
-/** Throws for a promise of an asynchronous function. It would pass through the steps as an empty object. */
+/** Throws if a user function returned a promise, which would otherwise pass through the steps as an empty object. */
 export function refusePromise(value: unknown, what: string): void {
   if (!(value instanceof Promise)) return
-  // Only the error below is reported.
+  // Avoid an unhandled rejection, so that only the error below is reported.
   value.catch(() => undefined)
   throw new TypeError(`${what} is a promise. Only mapAsync and predict await promises.`)
 }
 
-/** An old value that a user function computes lazily. Few steps need it, and for the others the function should not run. */
+/** An old value that is computed lazily, so that the user function runs only for the few steps that need it. */
 export class OldValue<V> {
   readonly compute: () => V | null
   readonly timestamp: number
-  /** Returns whether there was an old value. Without it, that follows from `compute`. */
+  /** Returns whether an old value was emitted. If this function is undefined, the result of `compute` decides. */
   readonly wasEmitted: (() => boolean) | undefined
 
   constructor(compute: () => V | null, timestamp: number, wasEmitted?: () => boolean) {

@@ -68,7 +68,7 @@ it.each([
   [{ client, brokers: bootstrap }, 'brokers cannot be combined with client'],
   [{ client: { bootstrap, sasl } }, 'client must be the result of createClient'],
 ])('refuses connection options that it cannot honour: %#', async (options, problem) => {
-  // Without `stateDir`, `run` does not connect whatever it accepts.
+  // `stateDir` is omitted, so that `run` cannot connect even if it accepts these options.
   await expect(app.run(loose(options))).rejects.toThrow(`app.run: ${problem}`)
   expect(() => checkSettings(loose(options))).toThrow(`app.check: ${problem}`)
 })

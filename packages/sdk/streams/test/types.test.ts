@@ -18,7 +18,7 @@ interface Purchase {
   readonly total: number
 }
 
-/** The compiler checks these; the functions run only to show that the steps can be built. */
+/** These tests are checked by the compiler. Running them only shows that the steps can be built. */
 const app = streams('types')
 const orders = app.stream('orders', { value: json<Order>(), at: (order) => order.total })
 const users = app.table('users', { value: json<{ name: string }>() })

@@ -2,7 +2,7 @@ import type { EventEmitter } from 'node:events'
 import { measure } from './measure.ts'
 
 interface Report {
-  /** What `produce` was given for the record. */
+  /** The value that was passed to `produce` with the record. */
   readonly opaque: { acknowledged(error: Error | null): void }
 }
 

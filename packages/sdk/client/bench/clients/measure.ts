@@ -1,5 +1,6 @@
-// The process of one measured client. Each file beside this one drives a client in the way that its documentation recommends for speed, always with
-// acks=all. `measure` receives a job from `compare.ts`, runs it, and answers with a sample.
+// The process that benchmarks one client. `measure` receives a job from `compare.ts`, runs it, and replies with a
+// sample. Each other file in this directory drives one client as its documentation recommends for speed, always with
+// acks=all.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { payload } from '../payload.ts'
 
@@ -8,7 +9,6 @@ export type Task = 'start' | 'latency' | 'singles' | 'batches' | 'read' | 'read-
 export interface Job {
   readonly task: Task
   readonly bootstrap: readonly string[]
-  /** Whether the producer is idempotent. */
   readonly idempotent: boolean
   readonly topic: string
   /** The size of a record's value. */
@@ -41,7 +41,7 @@ export interface BenchProducer {
 }
 
 export interface BenchClient {
-  /** `latency`: each record is awaited before the next one is sent. */
+  /** Creates a producer tuned for `aim`. With `latency`, each record is awaited before the next is sent. */
   producer(topic: string, aim: 'latency' | 'throughput'): Promise<BenchProducer>
   /** Reads a topic from its start without a group, and calls `onRecord` with the size of each value, until the process ends. */
   readonly read: ((topic: string, onRecord: (bytes: number) => void) => Promise<unknown>) | null
@@ -53,15 +53,20 @@ export type Load = (name: string) => Promise<unknown>
 
 const BATCH_RECORDS = 500
 const BATCHES_AT_ONCE = 8
-/** Unacknowledged records when each is sent by a call of its own. */
+/** The maximum number of unacknowledged records when sending one record per call. */
 const WINDOW = 1_000
 const CLOCK_EVERY = 100
-/** V8 shrinks its heap twice in the first 20 s of an idle process, which would dominate the result. */
+/**
+ * The wait before measuring an idle process. V8 shrinks its heap twice in the first 20 s, which would dominate the
+ * result.
+ */
 const IDLE_WARM_UP_MS = 25_000
-/** Long enough for several heartbeats and empty fetches. */
+/** The length of the idle measurement, enough for several heartbeats and empty fetches. */
 const IDLE_MS = 10_000
 
-/** Counts records, and ends after the measured time or the last record. The first part does not count, because code is compiled in it. */
+/**
+ * Counts records until the time is up or the last record arrives. An initial warm-up for JIT compilation is excluded.
+ */
 class Meter {
   readonly over: Promise<Sample>
   ended = false
@@ -105,7 +110,7 @@ class Meter {
   }
 }
 
-/** One call for each record, many of them at once. */
+/** Sends one record per call, with many calls in flight. */
 async function sendSingles(producer: BenchProducer, job: Job): Promise<Sample> {
   const meter = new Meter(job)
   const value = payload(job.bytes)
@@ -138,7 +143,7 @@ async function sendBatches(producer: BenchProducer, job: Job): Promise<Sample> {
   return await meter.over
 }
 
-/** One record after the other. */
+/** Sends records sequentially, awaiting each one. */
 async function sendAndWait(producer: BenchProducer, { bytes, seconds }: Job): Promise<Sample> {
   const value = payload(bytes)
   const times: number[] = []
@@ -165,12 +170,12 @@ async function read(client: BenchClient, job: Job): Promise<Sample> {
     job.task === 'read' && client.read !== null
       ? client.read(job.topic, onRecord)
       : client.readInGroup(job.topic, `${job.topic}-${process.pid}`, onRecord)
-  // A call that resolves early has only started to read.
+  // Watch only for a rejection, because some clients resolve as soon as reading has started.
   const failed = new Promise<never>((_, reject) => void reading.catch(reject))
   return await Promise.race([meter.over, failed])
 }
 
-/** A producer and a member of a group that have exchanged one record, and then have nothing to do. */
+/** Measures an idle producer and group member, after they have exchanged one record. */
 async function idle(client: BenchClient, { topic, bytes }: Job): Promise<Sample> {
   const producer = await client.producer(topic, 'latency')
   await producer.send(payload(bytes))

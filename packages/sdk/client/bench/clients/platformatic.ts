@@ -28,7 +28,7 @@ measure(async (load, { bootstrap, idempotent }) => {
       const sendMany = (values: readonly Buffer[]): Promise<unknown> =>
         producer.send({ messages: values.map((value) => ({ topic, value })) })
       if (aim === 'latency') return { send: (value) => sendMany([value]), sendMany }
-      // Its stream joins single records into batches.
+      // This client's stream API combines single records into batches.
       const stream = producer.asStream({ batchSize: 1_000, batchTime: 5, reportMode: 'message', highWaterMark: 10_000 })
       stream.on('delivery-report', ({ message }: { message: Sent }) => message.acknowledged())
       stream.on('error', (error: Error) => process.emitWarning(error))

@@ -11,7 +11,10 @@ export const ROUND_TRIP_MS = 10
 
 const HOST = '127.0.0.1'
 const NODES = 3
-/** With the default of 50, the first consumers would be measured while the nodes create 150 logs. */
+/**
+ * Small internal topics. With the default of 50 partitions each, the nodes would still be creating 150 logs during the
+ * first measurements.
+ */
 const FEW_INTERNAL_PARTITIONS = {
   KAFKA_OFFSETS_TOPIC_NUM_PARTITIONS: '3',
   KAFKA_TRANSACTION_STATE_LOG_NUM_PARTITIONS: '3',
@@ -19,9 +22,9 @@ const FEW_INTERNAL_PARTITIONS = {
 }
 
 export interface DistantCluster extends AsyncDisposable {
-  /** The bootstrap addresses without a delay. */
+  /** The bootstrap addresses without added latency. */
   readonly near: readonly string[]
-  /** The bootstrap addresses from which every node is a round trip away. */
+  /** The bootstrap addresses that add the simulated round-trip time to every node. */
   readonly far: readonly string[]
 }
 

@@ -1,4 +1,5 @@
-// The process of one measured consumer. Its argument is a job, and it answers each message with a reading.
+// The process that runs one measured consumer. It takes a job as its argument, and replies to each message with its
+// current figures.
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 import type { Load } from '../clients/measure.ts'
 import { percentile } from '../report.ts'
@@ -9,7 +10,7 @@ export interface Reading {
   readonly atMs: number
   /** The number of records that were handled since the process started. */
   readonly handled: number
-  /** The CPU time of all its threads since it started. */
+  /** The CPU time of all threads since the process started. */
   readonly cpuMs: number
   /** The latency of the records since the previous reading, or null if there were none. */
   readonly p99Ms: number | null

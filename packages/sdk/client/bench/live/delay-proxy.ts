@@ -1,4 +1,5 @@
-// A worker thread that puts a distance between the consumer and the nodes. Unlike netem, it needs no privileges.
+// A proxy in a worker thread that adds latency between the consumer and the nodes. Unlike netem, it needs no
+// privileges.
 import { once } from 'node:events'
 import { connect, createServer, type Socket } from 'node:net'
 import { parentPort, workerData } from 'node:worker_threads'
@@ -11,7 +12,10 @@ export interface ProxyOptions {
 
 const { host, routes, oneWayMs } = workerData as ProxyOptions
 
-/** Timers of the same duration run in order. The requests that a client has in flight limit what waits here. */
+/**
+ * Forwards data after a delay. Order is preserved, because timers of equal duration fire in order. The buffered data is
+ * bounded by the client's in-flight requests.
+ */
 function forward(from: Socket, to: Socket): void {
   from.on('data', (chunk) => setTimeout(() => to.write(chunk), oneWayMs))
   from.on('close', () => setTimeout(() => to.end(), oneWayMs))

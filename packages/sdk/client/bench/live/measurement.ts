@@ -8,7 +8,7 @@ import type { LiveSample } from './results.ts'
 import { Traffic } from './traffic.ts'
 
 const WARM_UP = { recordsPerSecond: 3_000, ms: 3_000 }
-/** Each rate runs for this long before it is measured, so that the batches reach their size. */
+/** Each rate runs for this long before it is measured, so that batch sizes reach a steady state. */
 const SETTLE_MS = 1_000
 const TIMEOUT_MS = 20_000
 const POLL_MS = 50
@@ -30,7 +30,9 @@ export class Measurement implements Disposable {
     this.child.on('error', () => this.ended.abort()).once('exit', () => this.ended.abort())
   }
 
-  /** Lets the consumer join its group and compile its code. One that cannot catch up is measured with its backlog. */
+  /**
+   * Lets the consumer join its group and warm up the JIT. A consumer that cannot catch up is measured with its backlog.
+   */
   async warmUp(): Promise<void> {
     for (let at = 0; at < PARTITIONS; at++) this.traffic.send()
     if (!(await this.catchUp())) throw new Error(`it did not handle its first records within ${TIMEOUT_MS / 1_000} s`)

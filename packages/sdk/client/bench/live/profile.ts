@@ -7,7 +7,7 @@ import { Measurement } from './measurement.ts'
 import { type ClientName, HANDLERS, type LiveJob, type Mode, PARTITIONS, PROGRAMS } from './programs.ts'
 import { formatSample, judge, liveMarkdown, type LiveRow, type LiveSample } from './results.ts'
 
-/** The options as they are on the command line, where commas separate the items of a list. */
+/** The raw command-line options. Lists are comma-separated. */
 export interface LiveOptions {
   readonly clients?: string
   readonly modes?: string
@@ -17,14 +17,17 @@ export interface LiveOptions {
 }
 
 interface Schedule {
-  /** The rates ascend, so that a backlog from one of them does not spoil a lower one. */
+  /** The rates in ascending order, so that the backlog from a high rate cannot distort a lower one. */
   readonly rates: readonly number[]
   readonly seconds: number
 }
 
 type Program = Pick<LiveJob, 'client' | 'mode'>
 
-/** Installs, measures and reports. Returns false if a mode of ours falls behind where kafkajs keeps up. */
+/**
+ * Installs and measures the clients, and reports the results. Returns false if a Millrace mode falls behind where
+ * kafkajs keeps up.
+ */
 export async function runLiveProfile(options: LiveOptions): Promise<boolean> {
   const programs = choosePrograms(options)
   const rates = (options.rates ?? '100,1000,10000').split(',').map((text) => parsePositive('rates', text))
@@ -44,7 +47,9 @@ export async function runLiveProfile(options: LiveOptions): Promise<boolean> {
   return verdict.passed !== false
 }
 
-/** Programs with the same handler follow each other, so that they meet the same machine. */
+/**
+ * Selects the programs to run. Those with the same handler run consecutively, so that they see similar machine load.
+ */
 function choosePrograms(options: LiveOptions): Program[] {
   const modes = parseNames('mode', options.modes, Object.keys(HANDLERS) as Mode[])
   const programs = parseNames('client', options.clients, Object.keys(PROGRAMS) as ClientName[]).flatMap((client) =>
@@ -75,7 +80,7 @@ async function measureAll(programs: readonly (Program & ComparedClient)[], sched
   const warmHandlers = new Set<string>()
   for (const { client, mode, title, installed, missing = '' } of programs) {
     const job = installed && { client, mode, bootstrap: cluster.far, installed: installed.module }
-    // The nodes compile their code in an extra run, or the first client with each handler would pay for that.
+    // Warm up the nodes with an extra run, or the first client with each handler would pay for their JIT compilation.
     if (job !== null && !warmHandlers.has(HANDLERS[mode])) await measure(writer, job, { rates: [1_000], seconds: 2 })
     warmHandlers.add(HANDLERS[mode])
     const result = job === null ? { samples: [], missing } : await measure(writer, job, schedule)

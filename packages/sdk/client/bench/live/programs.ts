@@ -85,7 +85,10 @@ async function runKafkaJs(context: Context): Promise<void> {
   await consumer.run({ autoCommit: false, eachBatch: copyingHandler(context, producer, { consumerGroupId: topic }) })
 }
 
-/** The part of Confluent's promise API that is used here. Its callback API has no handlers that it awaits. */
+/**
+ * The subset of Confluent's promise API that is used here. Its callback API is unsuitable, because it does not await
+ * handlers.
+ */
 interface Confluent {
   readonly KafkaJS: {
     readonly Kafka: new (options: object) => {
@@ -120,7 +123,10 @@ function plainHandler({ mode, onRecord, onBatch }: Context): kafkajs.ConsumerRun
     : { ...options, eachBatch: ({ batch }) => onBatch(batch.messages) }
 }
 
-/** Returns a handler with a transaction for each batch. `group` names the consumer as this client requires it. */
+/**
+ * Returns a handler that copies each batch in a transaction. `group` identifies the consumer in the form that the
+ * client expects.
+ */
 function copyingHandler(
   { onBatch, output }: Context,
   producer: kafkajs.Producer,
@@ -157,9 +163,9 @@ interface Platformatic {
 async function runPlatformatic({ load, bootstrap, mode, topic, output, onRecord, onBatch }: Context): Promise<void> {
   const { Consumer, Producer } = (await load('@platformatic/kafka')) as Platformatic
   const options = { clientId: 'bench', bootstrapBrokers: [...bootstrap] }
-  // By default it commits after every fetch.
+  // Commit once a second, because by default this client commits after every fetch.
   const consumer = new Consumer({ ...options, groupId: topic, autocommit: mode === 'transactions' ? false : 1_000 })
-  // By default it stops fetching at 1,024 buffered records, which would limit a batch.
+  // Raise the buffer limit, because the default of 1,024 records would cap the batch size.
   const stream = await consumer.consume({ topics: [topic], mode: 'earliest', highWaterMark: 10_000 })
   if (mode === 'loop') for await (const message of stream) await onRecord(message as PlatformaticMessage)
   if (mode === 'batches') for await (const messages of readBatches(stream)) await onBatch(messages)
@@ -175,7 +181,10 @@ async function runPlatformatic({ load, bootstrap, mode, topic, output, onRecord,
   }
 }
 
-/** @platformatic/kafka has no batches, so a batch is all that its stream has buffered, from any partition. */
+/**
+ * Emulates batches, which @platformatic/kafka lacks, by taking everything that its stream has buffered from any
+ * partition.
+ */
 async function* readBatches(stream: Readable): AsyncGenerator<PlatformaticMessage[]> {
   for await (const first of stream) {
     const messages = [first as PlatformaticMessage]

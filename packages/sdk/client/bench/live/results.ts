@@ -1,10 +1,10 @@
 import { type ClientName, HANDLERS, type Mode } from './programs.ts'
 
 export interface LiveSample {
-  /** The records that were sent per second. */
+  /** The send rate, in records per second. */
   readonly rate: number
   readonly handledPercent: number
-  /** The time from the send to the end of the handler, or null if no record was handled. */
+  /** The p99 latency from the send to the end of the handler, or null if no record was handled. */
   readonly p99Ms: number | null
   readonly cpuMsPerSecond: number
 }
@@ -28,12 +28,17 @@ export interface LiveResults {
 }
 
 export interface Verdict {
-  /** Whether every mode of ours keeps up wherever kafkajs does, or null if a result to compare with is missing. */
+  /**
+   * Whether every Millrace mode keeps up wherever kafkajs does. Null if a result needed for the comparison is missing.
+   */
   readonly passed: boolean | null
   readonly text: string
 }
 
-/** The batches in progress at both ends of a measurement move the share by a few percent. */
+/**
+ * The share of records that a consumer must handle to count as keeping up. Batches in progress at the start and end of
+ * a measurement shift it by a few percent.
+ */
 const KEEPS_UP_PERCENT = 95
 
 const isOwn = ({ client }: LiveRow): boolean => client.startsWith('millrace')
@@ -43,7 +48,7 @@ const keepsUp = (sample: LiveSample | undefined): boolean => (sample?.handledPer
 const sampleAt = (row: LiveRow | undefined, rate: number): LiveSample | undefined =>
   row?.samples.find((sample) => sample.rate === rate)
 
-/** Compares each mode of ours with the mode of kafkajs that has the same handler. */
+/** Compares each Millrace mode with the kafkajs mode that has the same handler. */
 export function judge({ rows, rates }: Pick<LiveResults, 'rows' | 'rates'>): Verdict {
   const pairs = rows.filter(isOwn).flatMap((row) => {
     const rival = rows.find(({ client, mode }) => client === 'kafkajs' && HANDLERS[mode] === HANDLERS[row.mode])

@@ -3,7 +3,7 @@ import { payload } from '../payload.ts'
 import { PARTITIONS } from './programs.ts'
 
 const VALUE = payload(100)
-/** The records that are due are sent this often. More requests would take the consumer's share of a small machine. */
+/** How often due records are sent. More frequent requests would take CPU time from the consumer on a small machine. */
 const TICK_MS = 5
 
 /** Reads the monotonic clock that all processes of the machine share. */
@@ -29,7 +29,10 @@ export class Traffic implements Disposable {
     this.topic = topic
   }
 
-  /** The number of records so far. Throws if a send has failed, because the consumer would be blamed for it. */
+  /**
+   * The number of records sent so far. Throws if a send has failed, so that the consumer is not blamed for the missing
+   * records.
+   */
   get sent(): number {
     if (this.failure !== null) throw this.failure
     return this.count

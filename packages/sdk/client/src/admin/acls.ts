@@ -40,7 +40,7 @@ const OPERATIONS = [
 ] as const
 const PERMISSIONS = ['unknown', 'any', 'deny', 'allow'] as const
 
-/** `unknown` is a value from a newer broker. */
+/** The names of an ACL enum, without those that only filters use. `unknown` stands for a value from a newer broker. */
 type EnumName<Names extends readonly string[]> = Exclude<Names[number], 'any' | 'match'>
 
 /** An ACL, which allows or denies an operation. */
@@ -58,7 +58,7 @@ export interface Acl {
   readonly permission: EnumName<typeof PERMISSIONS>
 }
 
-/** The operations in a bit field of the protocol; null if the broker has not reported them. */
+/** Decodes an authorized-operations bit field. Returns null if the broker did not report it. */
 export function decodeOperations(bits: number): readonly Acl['operation'][] | null {
   if (bits < 0) return null
   return OPERATIONS.filter((name, code): name is Acl['operation'] => name !== 'any' && (bits & (1 << code)) !== 0)
@@ -216,12 +216,14 @@ const filterFields = {
 }
 const filter = objectOf<AclFilter>('a filter', filterFields)
 const strictFilter = objectOf<AclFilter>('a filter', filterFields, notIgnored(/./, Object.keys(fields).join(', ')))
-/** An empty filter would delete all ACLs, which is rarely intended. */
+/**
+ * Validates a deletion filter. An empty one is rejected, because it would delete all ACLs, which is rarely intended.
+ */
 const narrowFilter: argument.Validator = {
   ...filter,
   expected: "a filter with at least one value; { resourceType: 'any' } selects all ACLs",
   fits: (value) => filter.fits(value) && Object.values(value as object).some((one) => one !== undefined),
-  // An unknown property may be a misspelling of a missing one.
+  // Reject unknown properties unless all fields are present, because one may be a misspelling of a missing field.
   parts: (value, at) => (Object.keys(fields).every((name) => name in value) ? filter : strictFilter).parts?.(value, at),
 }
 

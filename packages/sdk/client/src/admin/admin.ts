@@ -219,7 +219,7 @@ export class Admin extends BackupAdmin {
     })
   }
 
-  /** All settings of a topic, with the source of each value. `configs` has the settings of several topics. */
+  /** Returns all settings of a topic, with the source of each value. For several topics, use `admin.configs`. */
   async topicConfigs(name: string, options: CallOptions = {}): Promise<readonly ConfigEntry[]> {
     check('admin.topicConfigs', ADMIN.topicConfigs, { name, options })
     return unwrapOne(await this.calls.run(options, (call) => describeConfigs(call, [{ type: 'topic', name }])))
@@ -289,15 +289,19 @@ export class Admin extends BackupAdmin {
     return this.calls.run(options, (call) => partitionOffsets(call, partitions, at))
   }
 
-  /** `partitionOffsets` for a whole topic, by partition number, but waits for leaders and rejects if the topic does not exist. */
+  /**
+   * Like `partitionOffsets` for a whole topic, indexed by partition. It waits for leaders, and rejects if the topic
+   * does not exist.
+   */
   async topicOffsets(topic: string, at: OffsetSpec, options: CallOptions = {}): Promise<readonly (number | null)[]> {
     check('admin.topicOffsets', ADMIN.topicOffsets, { topic, at, options })
     return this.calls.run(options, (call) => topicOffsets(call, topic, at))
   }
 
   /**
-   * For each offset, in input order, where a `read_committed` consumer that starts there gets its first record. Offsets also count transaction markers and records that
-   * were aborted, compacted or deleted. The call reads a few megabytes at most, and requires read permission on the topics.
+   * Finds the first record that a `read_committed` consumer would receive from each offset, skipping transaction
+   * markers and aborted, compacted or deleted records. Results are in input order. The call reads at most a few
+   * megabytes, and requires read permission on the topics.
    */
   async firstRecords(
     partitions: readonly (TopicPartition & { readonly offset: number })[],

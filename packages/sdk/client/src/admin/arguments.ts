@@ -24,12 +24,12 @@ export const options = optional(objectOf<CallOptions>(OPTIONS, limits))
 export const changeFields = { ...limits, validateOnly: optional(flag) }
 export const changeOptions = optional(objectOf<ChangeOptions>(OPTIONS, changeFields))
 
-/** The arguments of a function, by name. */
+/** Returns a validator for a function's arguments, by name. */
 export function namedArguments(fields: Readonly<Record<string, argument.Validator>>): argument.Validator {
   return objectOf<Record<string, unknown>>('arguments', fields)
 }
 
-/** A value of one of two kinds. */
+/** Returns a validator that accepts a value if either validator does. */
 export function either(expected: string, one: argument.Validator, other: argument.Validator): argument.Validator {
   return {
     expected,
@@ -114,7 +114,7 @@ const offsetSpec = either(
   objectOf<{ readonly timestamp: number }>('{ timestamp }', { timestamp: integerAtLeast(0) }),
 )
 
-/** The arguments of the functions of `client.admin`. */
+/** The argument validators for the methods of `client.admin`. */
 export const ADMIN = {
   createTopic: namedArguments({ topic: NEW_TOPIC, options: changeOptions }),
   createTopics: namedArguments({ topics: listOf(NEW_TOPIC, 'a list of topics'), options: changeOptions }),
@@ -195,7 +195,7 @@ const members = listOf(
   'a list of members',
 )
 
-/** The arguments of the functions of `client.admin.groups`. */
+/** The argument validators for the methods of `client.admin.groups`. */
 export const GROUPS = {
   list: namedArguments({
     options: optional(

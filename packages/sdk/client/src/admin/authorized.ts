@@ -1,4 +1,4 @@
-// Asks the brokers what this client may do with many topics or groups at once.
+// Checks this client's permissions on many topics or groups at once.
 import { ErrorCode } from '@millrace/base'
 import { FindCoordinatorApi, MetadataApi, type MetadataRequest } from '@millrace/protocol'
 import { MANY_KEYS } from '../cluster/coordinators.ts'
@@ -16,7 +16,7 @@ export interface TopicListing extends TopicMetadata {
 }
 
 const GROUPS_PER_REQUEST = 500
-/** A broker returns these only after it has authorized the lookup. */
+/** The FindCoordinator error codes that prove that the lookup was authorized. */
 const AUTHORIZED: ReadonlySet<number> = new Set([
   ErrorCode.NONE,
   ErrorCode.COORDINATOR_NOT_AVAILABLE,
@@ -38,8 +38,8 @@ export async function listTopics(call: AdminCall, options: TopicListOptions): Pr
 }
 
 /**
- * The groups that this client may describe. Looking up a coordinator needs that permission, and any broker checks it,
- * even while the coordinator is down.
+ * Returns the groups that this client may describe. It probes with FindCoordinator, which needs that permission and
+ * works on any broker, even while the coordinator is down.
  */
 export async function describableGroups(call: AdminCall, groups: readonly GroupListing[]): Promise<GroupListing[]> {
   const allowed = new Set<string>()

@@ -32,7 +32,10 @@ export class BackupAdmin {
     this.backupCalls = calls
   }
 
-  /** Takes a restore point of a Millrace cluster with a bucket, and waits until it is complete. It has all that was committed before the call. */
+  /**
+   * Takes a restore point and waits until it is complete. It contains everything committed before the call. Requires a
+   * Millrace cluster with a bucket.
+   */
   async backUpCluster(options: BackupOptions = {}): Promise<BackupReport> {
     check('admin.backUpCluster', BACKUP, { options })
     return this.backupCalls.run(options, (call) => backUpCluster(call, options))
@@ -45,15 +48,19 @@ export class BackupAdmin {
   }
 
   /**
-   * Restores an empty Millrace cluster from the bucket in its `remote.log.storage.url`, which `url` must name. A broker does the work, and continues
-   * if the call is cancelled. Rejects with `MillraceError` REQUEST_REFUSED if the restore is refused or fails; it can then be repeated.
+   * Restores an empty Millrace cluster from its bucket. `url` must match the cluster's `remote.log.storage.url`. A
+   * broker does the work, and continues if the call is cancelled. Rejects with `MillraceError` REQUEST_REFUSED if the
+   * restore is refused or fails, in which case it can be retried.
    */
   async restoreCluster(url: string, options: RestoreOptions = {}): Promise<RestoreReport> {
     check('admin.restoreCluster', RESTORE.cluster, { url, options })
     return this.backupCalls.run(options, (call) => runRestore(call, 'cluster', { ...options, url }))
   }
 
-  /** Creates a topic with the committed records that `topic` has in the newest restore point with that name. An interrupted call can be repeated. */
+  /**
+   * Restores a topic's committed records into a new topic, from the newest restore point that contains `topic`. An
+   * interrupted call can be repeated.
+   */
   async restoreTopic(topic: string, options: RestoreTopicOptions = {}): Promise<TopicRestoreReport> {
     check('admin.restoreTopic', RESTORE.topic, { topic, options })
     return this.backupCalls.run(options, (call) => runRestore(call, 'topic', { ...options, topic }))
@@ -84,7 +91,7 @@ export class BackupAdmin {
     return this.backupCalls.run(options, (call) => runRestore(call, 'list', options))
   }
 
-  /** Has a broker download everything that a restore point refers to, and verify its checksums. */
+  /** Asks a broker to download all objects of a restore point and verify their checksums. */
   async verifyBackup(options: RestorePointOptions = {}): Promise<BackupVerification> {
     check('admin.verifyBackup', RESTORE.verify, { options })
     return this.backupCalls.run(options, (call) => runRestore(call, 'verify', options))

@@ -18,16 +18,16 @@ export interface BackupOptions extends CallOptions {
 
 /** A complete restore point. */
 export interface BackupReport {
-  /** The instant that it restores, in milliseconds since the Unix epoch. */
+  /** The time that the restore point captures, in milliseconds since the Unix epoch. */
   readonly takenAt: number
-  /** Its object in the bucket. */
+  /** The restore point's object key in the bucket. */
   readonly key: string
   readonly partitions: number
-  /** The size of its records, without those in the remote tier. */
+  /** The size of the restore point's records, excluding those in the remote tier. */
   readonly bytes: number
-  /** How much of that was not in the bucket yet. */
+  /** The bytes that had to be uploaded because the bucket did not have them yet. */
   readonly uploadedBytes: number
-  /** The number of topics whose records it lacks because of `backup.enable`. */
+  /** The number of topics whose records are excluded by `backup.enable`. */
   readonly uncoveredTopics: number
 }
 
@@ -35,12 +35,18 @@ export interface BackupReport {
 export interface BackupStatus extends Pick<BackupReport, 'bytes' | 'uncoveredTopics'> {
   /** The time of the newest point, in milliseconds since the Unix epoch; null if none is known. */
   readonly pointAt: number | null
-  /** Since that point, or since the last check that nothing had changed. Without a point, since the broker started. */
+  /**
+   * The time since the newest restore point was taken or last confirmed to be current. Without a restore point, the
+   * time since the broker started.
+   */
   readonly ageMs: number
   readonly intervalMs: number
-  /** Why the last attempt has failed; null if it has not. Single failures are normal during elections. */
+  /** Why the last attempt failed, or null if it did not. Occasional failures are normal during elections. */
   readonly failure: string | null
-  /** Up to 20 topics that accept no records until a command has ended. Brokers of earlier releases leave it out. */
+  /**
+   * Up to 20 topics that reject writes until their deletion, undelete or restore completes. Brokers of earlier releases
+   * omit this field.
+   */
   readonly closedTopics?: readonly { readonly name: string; readonly state: 'deleting' | 'undeleting' | 'restoring' }[]
 }
 
@@ -76,7 +82,7 @@ export function backupStatus(call: AdminCall): Promise<BackupStatus | null> {
   })
 }
 
-/** If the broker fails, the next one asks for a point of its own. */
+/** Polls a backup on the broker with the lowest ID. If that broker fails, the next one starts a new restore point. */
 async function pollBackup(call: AdminCall, backupId: string): Promise<BackUpClusterResponse> {
   const broker = await lowestBroker(call)
   const connection = await call.connection(broker)

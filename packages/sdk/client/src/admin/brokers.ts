@@ -38,7 +38,7 @@ export async function describeCluster(call: AdminCall, includeFenced = false): P
   return { ...cluster, brokers: cluster.brokers.toSorted((a, b) => a.id - b.id) }
 }
 
-/** For brokers without the DescribeCluster API. */
+/** Describes the cluster with a Metadata request, for brokers without the DescribeCluster API. */
 async function describeFromMetadata(call: AdminCall): Promise<ClusterDescription> {
   const response = await call.sendToAny(MetadataApi, metadataRequest([]))
   checkResponse(response, 'cluster')

@@ -110,8 +110,8 @@ export class AdminCall {
   }
 
   /**
-   * `runBatch` for changes. An attempt whose response was lost may have applied the change. `isDone` then decides whether the error of a later attempt
-   * means that it did, which is treated as success.
+   * Like `runBatch`, for changes. If a response is lost, a retry may fail because the change was already applied.
+   * `isDone` recognizes such errors, which then count as success.
    */
   async runMutations<I>(
     what: string,
@@ -139,13 +139,16 @@ export class AdminCall {
     })
   }
 
-  /** The error of one item, which does not affect the others, unless the call itself was aborted. */
+  /** Returns an error as the outcome of a single item, or throws it if the whole call was aborted. */
   toItemError(error: Error): Error {
     if (this.retryPolicy.signal.aborted) throw error
     return error
   }
 
-  /** A connection to a broker. Rejects if the call was aborted meanwhile: the caller has seen it fail, so it must not change anything. */
+  /**
+   * Connects to a broker. Rejects if the call was aborted in the meantime, so that a call that has already failed makes
+   * no changes.
+   */
   async connection(broker: number): Promise<Connection> {
     const connection = await this.cluster.broker(this.pool, broker).catch((error: Error) => this.notSent(error))
     if (this.retryPolicy.signal.aborted) throw new ClosedError('the call was aborted')
@@ -173,13 +176,13 @@ export class AdminCall {
     return connection.sendPromptly(api, request, timeoutMs)
   }
 
-  /** After `timeoutMs` the next broker is tried. */
+  /** Sends a request to any broker, moving on to the next one after `timeoutMs`. */
   sendToAny<Q, R>(api: Api<Q, R>, request: Versioned<Q>, timeoutMs = this.requestTimeoutMs): Promise<R> {
     return this.cluster.sendToAny(api, request, { pool: this.pool, timeoutMs })
   }
 }
 
-/** For the functions that look up offsets. */
+/** Returns the options for this call's offset lookups. */
 export function offsetOptions({ pool, retryPolicy }: AdminCall): OffsetOptions {
   return { pool, committedOnly: false, signal: retryPolicy.signal, timeoutMs: retryPolicy.timeoutMs }
 }

@@ -82,7 +82,7 @@ export interface ConfigChanges extends ConfigResource {
   readonly changes: Readonly<Record<string, ConfigChange>>
 }
 
-/** All the settings that a resource shall have of its own. Values may have units. */
+/** The complete set of config overrides for a resource. Values may have units. */
 export interface ConfigReplacement extends ConfigResource {
   readonly configs: Readonly<Record<string, string>>
 }
@@ -126,7 +126,10 @@ export class ConfigAdmin {
     unwrapAll('resources', await this.calls.run(options, (call) => replaceConfigs(call, resources, validateOnly)))
   }
 
-  /** The resources of these types that have settings of their own, or of all types. Brokers before Kafka 4.1 only know `client-metrics`. */
+  /**
+   * Lists the resources with config overrides, optionally filtered by type. Brokers before Kafka 4.1 support only
+   * `client-metrics`.
+   */
   async resources(
     types: readonly ConfigResourceType[] = [],
     options: CallOptions = {},
@@ -158,7 +161,7 @@ const TYPE_NAMES: ReadonlyMap<number, ConfigResourceType> = new Map(
   Object.entries(TYPES).map(([name, type]) => [type, name as ConfigResourceType]),
 )
 
-/** From this version on a response can have the documentation of settings. */
+/** The first DescribeConfigs version that can return documentation. */
 const HAS_DOCUMENTATION = 3
 
 /** Queries each named broker for its own settings, because only it knows its configuration file, and any broker for the other resources. */
@@ -208,7 +211,9 @@ const DELETE = 1
 const APPEND = 2
 const SUBTRACT = 3
 
-/** Every change is idempotent: a value that is already in a list is not appended again. */
+/**
+ * Alters configs incrementally. Retries are safe, because even an append is skipped if the list already has the value.
+ */
 export async function alterConfigs(
   call: AdminCall,
   resources: readonly ConfigChanges[],
@@ -252,7 +257,8 @@ function sendChanges<I extends ConfigResource, Q>(
       const { responses } = await (broker === null || isDown
         ? call.sendToController(api, request)
         : call.sendToBroker(broker, api, request))
-      // Millrace stores the settings of a broker that is down. Apache Kafka accepts them only from that broker, so the call waits for it.
+      // Unlike Millrace, Apache Kafka cannot change the settings of a broker that is down, so retry until the broker is
+      // back.
       if (isDown && responses.some(({ errorCode }) => errorCode === ErrorCode.INVALID_REQUEST))
         throw new ConnectionError(`broker ${broker} is not running`)
       return requested.map((one) =>

@@ -14,7 +14,7 @@ import {
 } from './group-descriptions.ts'
 import { type Outcome, captureOutcome } from './outcomes.ts'
 
-/** An outcome for each group, in input order. One that does not exist is described as `Dead`. */
+/** Describes each group, in input order. A group that does not exist is described as `Dead`. */
 export function describeGroups(
   call: AdminCall,
   coordinators: Coordinators,
@@ -31,14 +31,16 @@ interface GroupsQuery<T> {
   readonly query: Query<Outcome<T>>
 }
 
-/** An outcome for each group, in input order. A failed group does not affect the others. */
+/**
+ * Queries each group's coordinator, and returns the outcomes in input order. A failed group does not affect the others.
+ */
 export async function queryCoordinators<T>(
   { retryPolicy }: AdminCall,
   coordinators: Coordinators,
   { what, groupIds, query }: GroupsQuery<T>,
 ): Promise<readonly Outcome<T>[]> {
   const responses = new Map<string, Outcome<T>>()
-  // Partial results are kept when a coordinator must be queried again for the remaining groups, because its responses are size-limited.
+  // Responses are limited in size, so a coordinator may need several queries. Keep the partial results between them.
   const send: Query<Outcome<T>> = async (connection, ids, coordinator) => {
     const found = await query(connection, ids, coordinator)
     const temporary = [...found.values()].find(isRetriable)
@@ -53,7 +55,7 @@ export async function queryCoordinators<T>(
     )
   const failure = await findFailure(groupIds, retryPolicy.timeoutMs)
   const open = new Set(groupIds.filter((groupId) => !responses.has(groupId)))
-  // No coordinator is queried while the lookup for any group fails, so each group is requested separately.
+  // One group's failed coordinator lookup blocks the whole query, so retry each remaining group separately.
   if (failure instanceof KafkaError && open.size > 1)
     await Promise.all(
       [...open].map(async (groupId) => {
@@ -64,7 +66,10 @@ export async function queryCoordinators<T>(
   return groupIds.map((groupId) => responses.get(groupId) ?? (failure as Error))
 }
 
-/** Describes the groups of the new protocol (KIP-848) first. That API does not know classic groups, which need the older one. Neither knows share groups. */
+/**
+ * Describes groups of any type. Each type has its own API, so it tries KIP-848 groups first, then classic groups, then
+ * share groups.
+ */
 async function describeAll(
   connection: Connection,
   groupIds: readonly string[],
@@ -101,7 +106,7 @@ async function describeAll(
   return new Map([...found, ...(await describeShareGroups(connection, unknown, coordinator, options))])
 }
 
-/** Leaves out the groups that are not share groups. */
+/** Describes share groups. Groups of other types are omitted from the result. */
 export async function describeShareGroups(
   connection: Connection,
   groupIds: readonly string[],
@@ -137,7 +142,10 @@ function toOutcome<G extends ErrorFields>(
   })
 }
 
-/** The states that a ListGroups response before version 4 omits, by group. A group that cannot be described has an empty one. */
+/**
+ * Fetches the group states, which ListGroups omits before version 4. A group that cannot be described gets an empty
+ * state.
+ */
 export async function missingStates(
   connection: Connection,
   listed: readonly { readonly groupId: string; readonly groupState: string }[],

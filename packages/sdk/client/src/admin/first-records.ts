@@ -10,20 +10,29 @@ import { type AdminCall, offsetOptions } from './calls.ts'
 
 /** The maximum number of responses with records from each leader in one call. */
 const MAX_ROUNDS = 8
-/** A response is empty while the broker downloads remote records. A fetch that waited for them would delay the other admin calls. */
+/**
+ * The delays between retries of an empty fetch, while the broker downloads remote records. A long poll would block
+ * other admin calls.
+ */
 const PAUSES_MS = [50, 100, 200, 400, 500, 750]
-/** Enough for a few markers. A broker returns one larger batch in each response. */
+/**
+ * The first fetch size per partition, enough for a few markers. A broker still returns one oversized batch per
+ * response.
+ */
 const FIRST_BYTES = 1024
 /** The size limit of a response. */
 const MAX_BYTES = 1024 * 1024
 
 /** Where a `read_committed` consumer that starts at a given offset gets its first record. */
 export interface FirstRecord {
-  /** It gets no record before this offset. */
+  /** The consumer receives no record before this offset. */
   readonly offset: number
   /**
-   * `found`: there is a record at `offset`. `open`: a later call may get further, because the log ends here, a transaction is open, there was too much to read, or remote storage is slow. `denied`: this
-   * client is not authorized to read the topic.
+   * The outcome of the search:
+   * - `found`: there is a record at `offset`.
+   * - `open`: a later call may get further. The log ends here, a transaction is open, the read limit was reached, or
+   *   remote storage is slow.
+   * - `denied`: this client is not authorized to read the topic.
    */
   readonly state: 'found' | 'open' | 'denied'
 }
@@ -31,9 +40,12 @@ export interface FirstRecord {
 interface Search extends TopicPartition {
   next: number
   state: FirstRecord['state']
-  /** This call can make no further progress. */
+  /** Whether the search can make no further progress in this call. */
   isDone: boolean
-  /** The other searches in its partition go first, so that a remote offset does not hold up local ones. */
+  /**
+   * How many fetches came back empty. Within a partition, searches with fewer go first, so that a remote offset does
+   * not hold up local ones.
+   */
   emptyResponses: number
 }
 
@@ -73,7 +85,7 @@ async function searchAt(call: AdminCall, leader: number, searches: readonly Sear
   const { cluster, retryPolicy } = call
   const pausesMs = [...PAUSES_MS]
   for (let round = 0; round < MAX_ROUNDS && !retryPolicy.signal.aborted;) {
-    // A response does not include the requested offset, so a request lists each partition once.
+    // Fetch only one offset per partition, because a response does not say which offset it is for.
     const open = Array.from(
       Map.groupBy(
         searches.filter(({ isDone }) => !isDone).sort((a, b) => a.emptyResponses - b.emptyResponses),
@@ -91,7 +103,7 @@ async function searchAt(call: AdminCall, leader: number, searches: readonly Sear
       maxPartitionBytes,
       committedOnly: true,
     }).catch((error: Error) => call.toItemError(error))
-    // The results so far are still valid.
+    // On an error, stop and keep the results so far.
     if (response instanceof Error) return
     const responses = new Map(
       response.responses.flatMap(({ topic, partitions }) =>
@@ -108,7 +120,7 @@ async function searchAt(call: AdminCall, leader: number, searches: readonly Sear
 
 type Fetched = FetchResponse['responses'][number]['partitions'][number]
 
-/** Returns false if the search still waits for its records. */
+/** Advances a search with fetched data. Returns false if the search is still waiting for records. */
 function advance(search: Search, data: Fetched | undefined): boolean {
   if (data?.errorCode !== ErrorCode.NONE) {
     if (data?.errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED) search.state = 'denied'
@@ -126,7 +138,7 @@ function advance(search: Search, data: Fetched | undefined): boolean {
       if (first !== undefined) search.state = 'found'
     }
   } catch (error) {
-    // A consumer stops at a corrupt batch, too.
+    // A corrupt batch counts as found, because a consumer would stop there too.
     if (!(error instanceof ProtocolError)) throw error
     search.state = 'found'
   }

@@ -27,8 +27,8 @@ export interface GroupListOptions extends CallOptions {
   /** Lists only the groups of one of these types, such as `classic`, `consumer` or `share`. Default: all. */
   readonly types?: readonly string[]
   /**
-   * Omits the groups that this client may not describe. Brokers list them to a client that may describe the cluster.
-   * Default: false.
+   * Omits the groups that this client may not describe. Otherwise, a client that may describe the cluster sees all
+   * groups. Default: false.
    */
   readonly describableOnly?: boolean
 }
@@ -43,7 +43,10 @@ export interface DescribeGroupsOptions extends CallOptions {
 
 /** Options of `groups.offsets` and `groups.alterOffsets`. */
 export interface GroupOffsetsOptions extends CallOptions {
-  /** Also returns negative offsets, and accepts -1. Consumers ignore them. kafkajs commits them when it resets a group. Default false. */
+  /**
+   * Makes `offsets` return negative offsets, and `alterOffsets` accept -1. kafkajs commits such offsets when it resets
+   * a group, and consumers ignore them. Default false.
+   */
   readonly raw?: boolean
 }
 
@@ -68,11 +71,11 @@ export interface GroupMember {
   readonly assignment: readonly TopicPartition[]
   /** The partitions of the target assignment, sorted; null in a classic group and in a share group. */
   readonly target: readonly TopicPartition[] | null
-  /** -1 in a classic group. */
+  /** The member epoch, or -1 in a classic group. */
   readonly epoch: number
   /** Whether the member uses the new protocol (KIP-848); null if the broker does not report it. */
   readonly newer: boolean | null
-  /** With the option `subscriptions`: the names of its topics. Empty while a classic group rebalances. */
+  /** The member's subscribed topics, if requested with `subscriptions`. Empty while a classic group rebalances. */
   readonly subscription?: readonly string[]
   /** With the option `raw`, in a classic group: the metadata and the assignment as the members encoded them. Empty during a rebalance. */
   readonly raw?: { readonly metadata: Uint8Array; readonly assignment: Uint8Array }
@@ -89,7 +92,7 @@ export interface GroupDescription {
   readonly state: string
   /** The name of the assignor; empty if there is none yet. */
   readonly assignor: string
-  /** Null in a classic group. */
+  /** The group epoch, or null in a classic group. */
   readonly epoch: number | null
   /** The epoch of the target assignment; null in a classic group. */
   readonly assignmentEpoch: number | null
@@ -103,7 +106,7 @@ type ClassicGroup = DescribeGroupsResponse['groups'][number]
 
 const NEWER_MEMBER = 1
 
-/** A group of the new protocol (KIP-848). */
+/** Converts the broker's description of a KIP-848 consumer group. */
 export function fromConsumerGroup(
   group: ConsumerGroup,
   coordinator: Coordinator,
@@ -162,7 +165,7 @@ export function fromShareGroup(
   }
 }
 
-/** A classic group. The broker describes one that does not exist as `Dead`. */
+/** Converts the broker's description of a classic group. A group that does not exist has the state `Dead`. */
 export function fromClassicGroup(
   group: ClassicGroup,
   coordinator: Coordinator,
@@ -196,7 +199,7 @@ export function fromClassicGroup(
   }
 }
 
-/** Invalid bytes, which other clients may send, give an empty list. */
+/** Decodes a member's subscribed topics. Returns an empty list for invalid bytes, which other clients may send. */
 function subscribedTopics(metadata: Uint8Array): readonly string[] {
   try {
     return decodeSubscription(metadata, 0).topics

@@ -12,7 +12,10 @@ export interface PartitionLag extends TopicPartition {
   readonly offset: number | null
   /** The offset after the last record; null if the partition was deleted or has no leader. */
   readonly end: number | null
-  /** The offsets from the first unread record up to `end`: 0 if only transaction markers or aborted records follow. Of a share group, the unfinished records. Null if `offset` or `end` is. */
+  /**
+   * The number of offsets from the first unread record to `end`. It is 0 if only transaction markers or aborted records
+   * remain. For a share group, it counts the unfinished records. Null if `offset` or `end` is null.
+   */
   readonly lag: number | null
   /** The member that currently owns the partition; null if there is none, and in a share group, whose members share partitions. */
   readonly member: GroupMember | null
@@ -22,7 +25,7 @@ export interface PartitionLag extends TopicPartition {
 export interface ShareOffset extends TopicPartition {
   /** The start offset: all records before it are finished. Later ones may be finished too. */
   readonly offset: number
-  /** -1 if it is unknown. */
+  /** The leader epoch, or -1 if unknown. */
   readonly leaderEpoch: number
   /** How many records are not finished; null if the broker does not report it (before Kafka 4.2). */
   readonly lag: number | null
@@ -44,7 +47,10 @@ export interface OffsetReset {
   readonly topics?: readonly string[]
 }
 
-/** `committed` was read before this call, so that the lag cannot become negative when a consumer commits in between. */
+/**
+ * Computes a group's lag. `committed` is read before the end offsets, so that a concurrent commit cannot make the lag
+ * negative.
+ */
 export async function computeLag(
   call: AdminCall,
   { type, members }: GroupDescription,

@@ -89,8 +89,8 @@ export class GroupAdmin {
   }
 
   /**
-   * The metadata of each member of a classic group, by member id, in the member's own encoding: a Kafka Connect worker, for example, includes the URL of
-   * its API. Empty for other groups, and while the group rebalances.
+   * Returns the raw metadata of each member of a classic group, by member ID. A Kafka Connect worker, for example,
+   * includes its API's URL there. Empty for other group types, and during a rebalance.
    */
   async memberMetadata(groupId: string, options: CallOptions = {}): Promise<ReadonlyMap<string, Uint8Array>> {
     check('admin.groups.memberMetadata', GROUPS.memberMetadata, { groupId, options })
@@ -129,8 +129,8 @@ export class GroupAdmin {
   }
 
   /**
-   * How many records the group has not handled yet: in each partition that it has committed an offset for or that a member reads, and in total. Rejects
-   * with GROUP_ID_NOT_FOUND if the group does not exist.
+   * Returns a group's lag, per partition and in total. It covers the partitions that have a committed offset or are
+   * assigned to a member. Rejects with GROUP_ID_NOT_FOUND if the group does not exist.
    */
   async lag(groupId: string, options: CallOptions = {}): Promise<GroupLag> {
     check('admin.groups.lag', GROUPS.lag, { groupId, options })
@@ -166,8 +166,9 @@ export class GroupAdmin {
   }
 
   /**
-   * Like `alterOffsets`, for offsets mirrored from another cluster. Each only replaces the previous copy: if another client has committed meanwhile, it is skipped without an error.
-   * Rejects with GROUP_SUBSCRIBED_TO_TOPIC if a member is subscribed to the topic. Only Millrace brokers support it.
+   * Like `alterOffsets`, for offsets mirrored from another cluster. A mirrored offset can replace only the previous
+   * mirrored one, and is silently skipped if another client has committed since. Rejects with GROUP_SUBSCRIBED_TO_TOPIC
+   * if a member is subscribed to the topic. Only Millrace brokers support it.
    */
   async copyOffsets(groupId: string, offsets: readonly OffsetCopy[], options: CallOptions = {}): Promise<void> {
     check('admin.groups.copyOffsets', GROUPS.copyOffsets, { groupId, offsets, options })
@@ -176,9 +177,9 @@ export class GroupAdmin {
   }
 
   /**
-   * Resets the offsets of an empty group to the earliest offset, the latest offset or a timestamp; returns the new offsets. Without `topics` it resets the
-   * partitions that have a committed offset. A partition without a record at or after the timestamp is reset to its end. Of a share
-   * group it sets the start offsets.
+   * Resets an empty group to the earliest offset, the latest offset or a timestamp, and returns the new offsets.
+   * Without `topics`, it resets the partitions that have a committed offset. A partition with no record at or after the
+   * timestamp is reset to its end. For a share group, it sets the start offsets.
    */
   async resetOffsets(groupId: string, reset: OffsetReset, options: CallOptions = {}): Promise<readonly NewOffset[]> {
     check('admin.groups.resetOffsets', GROUPS.resetOffsets, { groupId, reset, options })
@@ -334,7 +335,10 @@ export class GroupAdmin {
     })
   }
 
-  /** `uncertain`: the response to an earlier attempt was lost, so the change may have been applied. */
+  /**
+   * Sends a change to a group's coordinator, with retries. `uncertain` is true if an earlier response was lost, so the
+   * change may already be applied.
+   */
   private change<T>(
     { retryPolicy }: AdminCall,
     groupId: string,

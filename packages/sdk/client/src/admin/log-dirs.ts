@@ -17,18 +17,21 @@ export interface RemoteLog {
   readonly logBytes: number
   /** The size of the sealed segments that are not uploaded yet; 0 on followers. */
   readonly pendingBytes: number
-  /** How long the oldest of them has waited. */
+  /** How long the oldest pending segment has been waiting for its upload. */
   readonly pendingMs: number
 }
 
 /** A replica in a log directory. */
 export interface LogDirReplica extends TopicPartition {
   readonly bytes: number
-  /** How many records it is behind the replica that it will replace, or behind the high watermark. */
+  /**
+   * How many records this replica is behind the high watermark or, if it is being moved, behind the replica that it
+   * will replace.
+   */
   readonly lag: number
   /** Whether the replica is being moved to this directory. */
   readonly moving: boolean
-  /** Only for tiered partitions. Apache Kafka does not report it. */
+  /** The remote part of a tiered partition. Apache Kafka does not report it. */
   readonly remote?: RemoteLog
 }
 
@@ -53,7 +56,7 @@ export interface LogDirOptions extends CallOptions {
   readonly partitions?: readonly TopicPartition[]
 }
 
-/** A replica and the directory of its broker to which it moves. */
+/** The move of a replica to another log directory on the same broker. */
 export interface LogDirMove extends TopicPartition {
   readonly broker: number
   readonly path: string
@@ -68,8 +71,8 @@ export class LogDirAdmin {
   }
 
   /**
-   * The log directories of these brokers, or of all that are running. Rejects with `BatchError` if a broker does not respond; its outcomes are lists, one
-   * for each broker.
+   * Describes the log directories of these brokers, by default all running ones. If a broker does not respond, rejects
+   * with a `BatchError` that has one list of directories per responding broker.
    */
   async describe(brokers?: readonly number[], options: LogDirOptions = {}): Promise<readonly LogDir[]> {
     check('admin.logDirs.describe', LOG_DIRS.describe, { brokers, options })

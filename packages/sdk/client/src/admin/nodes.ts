@@ -9,11 +9,11 @@ import type { AdminCall, AdminCalls, CallOptions } from './calls.ts'
 const { integerAtLeast, objectOf, optional, orNull, text } = argument
 const POLL_MS = 250
 
-/** What a node logs at present. */
+/** A node's current logging configuration. */
 export interface NodeLogging {
   /** The effective level of each logger. */
   readonly levels: Readonly<Record<string, string>>
-  /** The clients whose requests are logged, with the time until that ends. */
+  /** The clients whose requests are being logged, each with the remaining time. */
   readonly clients: readonly { readonly clientId: string; readonly remainingMs: number }[]
 }
 
@@ -28,7 +28,7 @@ export interface LogLevelChange {
 /** Selects the client whose requests a broker logs. */
 export interface RequestLogging {
   readonly clientId: string
-  /** How long the broker logs them, up to an hour. With 0 it stops. */
+  /** How long to log the client's requests, up to an hour. 0 stops the logging. */
   readonly durationMs: number
 }
 
@@ -36,7 +36,7 @@ export interface RequestLogging {
 export interface NodeDebugReport {
   /** The node's version, machine and readiness. The fields are meant for people, and may change. */
   readonly status: Readonly<Record<string, unknown>>
-  /** The settings of the node's start, and the dynamic ones. A value that could be secret is null. */
+  /** The node's static and dynamic settings. Values that could be secret are null. */
   readonly settings: Readonly<Record<'static' | 'cluster' | 'broker', Readonly<Record<string, string | null>>>>
   /** The latencies and the traffic of a broker in the last 30 seconds, or null for a controller. */
   readonly activity: object | null
@@ -90,8 +90,8 @@ export class NodeAdmin {
   }
 
   /**
-   * Profiles a node for up to a minute, and returns the content of a `.cpuprofile` file. If the node is already being
-   * profiled, the call returns that profile. The start pauses the node for some hundred milliseconds.
+   * Profiles a node for up to a minute, and returns the contents of a `.cpuprofile` file. If the node is already being
+   * profiled, the call returns that profile. Starting the profiler pauses the node for a few hundred milliseconds.
    */
   async profile(nodeId: number, durationMs: number, options: CallOptions = {}): Promise<object> {
     check('admin.nodes.profile', NODES.profile, { nodeId, durationMs, options })
@@ -119,7 +119,10 @@ function send<Result>(call: AdminCall, request: Request): Promise<Result> {
   })
 }
 
-/** Clients have no address of a controller or a fenced broker, so the first broker that connects relays for those. */
+/**
+ * Returns a connection that reaches the node. Clients cannot address a controller or a fenced broker, so the first
+ * reachable broker relays requests to them.
+ */
 async function connectionFor(call: AdminCall, nodeId: number): Promise<Connection> {
   const { cluster } = call
   const connect = async (broker: number): Promise<Connection> => {

@@ -5,8 +5,8 @@ import type { Admin } from './admin.ts'
 const TIMEOUT_MS = 3_000
 
 /**
- * The topics without the replicas that reassignments are adding, which count neither toward the replication factor nor
- * toward `min.insync.replicas`. If the controller does not tell this user about reassignments, all replicas remain.
+ * Returns the topics without the replicas that reassignments are adding, since those count toward neither the
+ * replication factor nor `min.insync.replicas`. If this user cannot list reassignments, all replicas are kept.
  */
 export async function withOriginalReplicas(
   admin: Admin,
@@ -27,7 +27,7 @@ export async function withOriginalReplicas(
   }))
 }
 
-/** The replication factor that a topic passes on to a new companion. */
+/** Returns the replication factor that a new companion topic inherits from its owner topic. */
 export async function inheritedReplicationFactor(admin: Admin, owner: TopicMetadata): Promise<number> {
   const [{ partitions } = owner] = await withOriginalReplicas(admin, [owner])
   return Math.min(...new Set(partitions.map(({ replicas }) => replicas.length)))

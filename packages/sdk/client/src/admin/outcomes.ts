@@ -18,7 +18,7 @@ export function toChangeOutcome(response: ErrorFields | undefined, what: string,
   return captureOutcome(() => check(response, what))
 }
 
-/** The value of a call with one item. Throws its error. */
+/** Returns the value of a single-item call, or throws its error. */
 export function unwrapOne<R>([outcome]: readonly Outcome<R>[]): R {
   if (outcome instanceof Error) throw outcome
   return outcome as R

@@ -14,7 +14,7 @@ export interface PartitionMove {
 
 /** A partition reassignment in progress. */
 export interface Reassignment extends TopicPartition {
-  /** All brokers with a replica, old and new ones: first those of the new assignment, then those that will be removed. */
+  /** The brokers of the new assignment, followed by those that will be removed. */
   readonly replicas: readonly number[]
   readonly adding: readonly number[]
   readonly removing: readonly number[]
@@ -69,7 +69,10 @@ const ELECTIONS = { preferred: 0, unclean: 1 }
  */
 export type Election = keyof typeof ELECTIONS
 
-/** For each partition whether it has a new leader; false if it needed none. An unavailable replica fails immediately. */
+/**
+ * Elects leaders. Each outcome is true if the partition got a new leader, and false if it needed none. If no replica is
+ * available, the partition fails without retries.
+ */
 export function electLeaders(
   call: AdminCall,
   election: Election,
@@ -117,7 +120,7 @@ export function formatPartition({ topic, partition }: TopicPartition): string {
   return `topic ${topic} partition ${partition}`
 }
 
-/** The results of a response by partition. */
+/** Indexes a response's results by partition. */
 export function indexResults<P>(
   topics: readonly { readonly name: string; readonly partitions: readonly P[] }[],
   indexOf: (partition: P) => number,

@@ -14,9 +14,9 @@ export interface QuorumReplica {
   /** The id of its metadata log directory; the zero UUID (22 `A` characters) if it has none. */
   readonly directoryId: string
   readonly logEndOffset: number
-  /** When it last fetched from the leader, in milliseconds since the Unix epoch; -1 if unknown. */
+  /** When the node last fetched from the leader, in milliseconds since the Unix epoch, or -1 if unknown. */
   readonly lastFetch: number
-  /** When it was last caught up with the leader, in milliseconds since the Unix epoch; -1 if unknown. */
+  /** When the node was last caught up with the leader, in milliseconds since the Unix epoch, or -1 if unknown. */
   readonly lastCaughtUp: number
 }
 
@@ -39,7 +39,7 @@ export interface QuorumListener {
   readonly port: number
 }
 
-/** A controller, with the id of the directory that has its metadata log (`meta.properties` has it). */
+/** A controller, identified by its node ID and the ID of its metadata log directory (see `meta.properties`). */
 export interface Voter {
   readonly id: number
   readonly directoryId: string
@@ -62,7 +62,8 @@ export class QuorumAdmin {
     const request = { topics: [{ topicName: METADATA, partitions: [{ partitionIndex: 0 }] }] }
     return this.calls.run(options, (call) =>
       call.retry('metadata quorum', async () => {
-        // Every broker forwards the request to the active controller. The controller that this client knows may be the one that failed.
+        // Use any broker, since all forward the request to the active controller. The controller that this client knows
+        // may have failed.
         const response = await call.sendToAny(
           DescribeQuorumApi,
           request,

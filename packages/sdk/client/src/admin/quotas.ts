@@ -122,7 +122,7 @@ function toEntityKey(entityType: string): string {
   return ENTITY_KEYS.find((key) => ENTITY_TYPES[key] === entityType) ?? entityType
 }
 
-/** Brokers return the components of an entity in any order. */
+/** Returns an order-independent key for a quota entity, because brokers return its components in any order. */
 function canonicalName(entity: readonly EntityComponent[]): string {
   const texts = entity.map(({ entityType, entityName }) => JSON.stringify([entityType, entityName]))
   return texts.toSorted().join()

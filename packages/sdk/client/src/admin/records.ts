@@ -23,8 +23,16 @@ const OFFSET_SPECS = {
 }
 
 /**
- * An offset spec: the log start offset, the high watermark, the last stable offset, the leader's log end offset, the record with the highest timestamp, the local log start offset,
- * the last offset in tiered storage, the first one that is not uploaded yet, or the first record at or after a timestamp (milliseconds since the Unix epoch).
+ * Which offset of a partition to look up:
+ * - `earliest`: the log start offset.
+ * - `latest`: the high watermark.
+ * - `last-stable`: the last stable offset.
+ * - `log-end`: the leader's log end offset.
+ * - `max-timestamp`: the record with the highest timestamp.
+ * - `earliest-local`: the local log start offset.
+ * - `latest-tiered`: the last offset in tiered storage.
+ * - `earliest-pending-upload`: the first offset that is not uploaded yet.
+ * - `{ timestamp }`: the first record at or after this time, in milliseconds since the Unix epoch.
  */
 export type OffsetSpec = keyof typeof OFFSET_SPECS | { readonly timestamp: number }
 
@@ -41,21 +49,24 @@ export interface PartitionProducer {
   readonly producerId: number
   readonly producerEpoch: number
   readonly lastSequence: number
-  /** In milliseconds since the Unix epoch; -1 if unknown. */
+  /** The timestamp of the producer's last record, in milliseconds since the Unix epoch, or -1 if unknown. */
   readonly lastTimestamp: number
   readonly coordinatorEpoch: number
   /** The first offset of its open transaction in this partition; null if there is none. */
   readonly transactionStart: number | null
 }
 
-/** The open transaction of a producer in one partition: the partition, and the producer as `admin.producers` returns it. */
+/** A producer's open transaction in one partition. The producer fields are those that `admin.producers` returns. */
 export interface OpenTransaction extends TopicPartition {
   readonly producerId: number
   readonly producerEpoch: number
   readonly coordinatorEpoch: number
 }
 
-/** Null for partitions that do not exist, have no leader, or have no such record. */
+/**
+ * Looks up an offset in each partition. The result is null if the partition is missing, has no leader, or has no
+ * matching record.
+ */
 export async function partitionOffsets(
   call: AdminCall,
   partitions: readonly TopicPartition[],
@@ -69,7 +80,10 @@ export async function partitionOffsets(
   return found.map((one) => (one === null || one.offset < 0 ? null : one.offset))
 }
 
-/** By partition number; null if there is no such record. Waits for partitions without a leader. */
+/**
+ * Looks up an offset in every partition of a topic, waiting for missing leaders. The result is indexed by partition,
+ * with null where no record matches.
+ */
 export async function topicOffsets(
   call: AdminCall,
   topic: string,
@@ -119,7 +133,7 @@ export function deleteRecords(
   })
 }
 
-/** The response to DeleteRecords has no field for the reason. */
+/** Adds an explanation to a POLICY_VIOLATION error, because DeleteRecords responses have no message field. */
 function explainRefusal(outcome: Outcome<number>): Outcome<number> {
   if (!(outcome instanceof KafkaError) || outcome.code !== ErrorCode.POLICY_VIOLATION) return outcome
   const fix =
@@ -127,7 +141,7 @@ function explainRefusal(outcome: Outcome<number>): Outcome<number> {
   return Object.assign(outcome, { fix })
 }
 
-/** Later versions identify topics by id. */
+/** Produce up to version 12, the last that identifies topics by name. */
 const ProduceByNameApi = withMaxVersion(12, ProduceApi)
 
 /** Writes a batch unchanged. Resolves with the offset of its first record, when all in-sync replicas have it. */
@@ -207,7 +221,7 @@ export function abortTransactions(
   })
 }
 
-/** For each partition what `read` takes from its result, or its error. */
+/** Returns each requested partition's outcome: its error, or the value that `read` extracts from its result. */
 function toOutcomes<P extends ErrorFields & { readonly partitionIndex: number }, R>(
   requested: readonly TopicPartition[],
   topics: readonly { readonly name: string; readonly partitions: readonly P[] }[],
@@ -231,7 +245,10 @@ function sendToLeaders<I extends TopicPartition, R>(
   send: (connection: Connection, requested: readonly I[]) => Promise<readonly Outcome<R>[]>,
 ): Promise<readonly Outcome<R>[]> {
   const { cluster, retryPolicy } = call
-  /** The topic ids at the time a request got no response. Requests carry only names, so a retry could affect a recreated topic. */
+  /**
+   * The topic ID of each item whose request got no response. Requests carry only names, so a retry must check that the
+   * topic was not recreated.
+   */
   const unanswered = new Map<I, string>()
   const sendOnce = (connection: Connection, requested: readonly I[]): Promise<readonly Outcome<R>[]> => {
     const ids = requested.map(({ topic }) => cluster.cachedTopic(topic)?.topicId ?? ZERO_UUID)

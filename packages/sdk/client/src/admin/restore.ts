@@ -20,7 +20,7 @@ export interface RestorePointOptions extends CallOptions {
 
 /** Options of the calls that need no URL. */
 export interface BucketOptions extends CallOptions {
-  /** The call is refused if the cluster has another `remote.log.storage.url`. */
+  /** If set, the call is refused unless this matches the cluster's `remote.log.storage.url`. */
   readonly url?: string
 }
 
@@ -30,9 +30,9 @@ export interface RestoreOptions extends RestorePointOptions {
   readonly dryRun?: boolean
   /** Ignores the restore points, and restores the newest metadata snapshot with all uploaded segments of tiered topics. */
   readonly fromSnapshot?: boolean
-  /** Takes the bucket from a cluster that is still running. */
+  /** Takes over the bucket even if the cluster that owns it is still running. */
   readonly force?: boolean
-  /** Restores the rest if objects in the bucket are missing or corrupt. */
+  /** Restores what is intact, even if some objects in the bucket are missing or corrupt. */
   readonly allowMissing?: boolean
   /** Lowers the replication factor of topics that have a higher one. */
   readonly maxReplicationFactor?: number
@@ -45,11 +45,14 @@ export interface RestoreTopicOptions
   readonly as?: string
 }
 
-/** The state of the whole cluster at one time, in its bucket. */
+/** A backup of the whole cluster at one instant, stored in its bucket. */
 export interface RestorePoint {
-  /** In milliseconds since the Unix epoch. */
+  /** When the restore point was taken, in milliseconds since the Unix epoch. */
   readonly takenAt: number
-  /** Which owner of the bucket took it: 1 is the first cluster, and each restore makes the next one. */
+  /**
+   * The generation of the cluster that took the restore point. It is 1 for the bucket's first owner, and increases with
+   * each restore.
+   */
   readonly owner: number
   /** The object in the bucket that describes the point. */
   readonly key: string
@@ -70,7 +73,10 @@ export interface TopicRestoreReport {
 
 /** Options of `admin.undeleteTopic`. */
 export interface UndeleteOptions extends RestorePointOptions, Pick<RestoreOptions, 'dryRun' | 'maxReplicationFactor'> {
-  /** Selects the topic that had the name at this time, as it was when it was deleted. Default: the last one. */
+  /**
+   * Selects the topic that had the name at this time. It is still restored as of its deletion. Default: the most recent
+   * topic with the name.
+   */
   readonly at?: number | Date
 }
 
@@ -98,18 +104,27 @@ export interface UndeleteReport {
   /** The ID that the topic had before, and has again. */
   readonly topicId: string
   readonly pointAt: number
-  /** Whether no acknowledged record is missing. Otherwise `notes` says what is, and what will run again. */
+  /**
+   * Whether all acknowledged records were recovered. If not, `notes` says what is missing and what will be processed
+   * again.
+   */
   readonly isComplete: boolean
   readonly bytes: number
-  /** The topics that come back with it, such as its schedule. */
+  /** The companion topics that are also undeleted, such as the schedule topic. */
   readonly companions: readonly string[]
-  /** This includes partitions that were added after the point and do not come back, if a group has read them. */
+  /**
+   * The topic's partitions. Those added after the restore point are not restored, but are listed if a group had read
+   * them.
+   */
   readonly partitions: readonly {
     readonly partition: number
     readonly startOffset: number
     /** The end of the partition in the restore point. */
     readonly endOffset: number
-    /** How many later offsets groups had already read. They stay without records, and more may be lost. */
+    /**
+     * How many offsets beyond `endOffset` groups had already read. These offsets stay empty, and further records may
+     * also be lost.
+     */
     readonly missing: number
   }[]
   /** The groups that get their offsets or their delivery state back. */
@@ -133,11 +148,13 @@ export interface BackupVerification {
 export interface RestoredPartition {
   readonly partition: number
   readonly startOffset: number
-  /** The records from this offset on are lost, and new records get their offsets. */
+  /** The restored log end. Records from here on are lost, and new records reuse their offsets. */
   readonly endOffset: number
   /** How many offsets from `endOffset` on are known to have been written. */
   readonly missing: number
-  /** When the old end offset was last seen. Later records are not counted in `missing`. Null if it never was. */
+  /**
+   * When the old end offset was last recorded, or null if never. `missing` does not count records written after that.
+   */
   readonly countedAt: number | null
   /** The highest timestamp in the last restored segment. Null if it was in the future when the segment was uploaded. */
   readonly lastTimestamp: number | null
@@ -145,11 +162,11 @@ export interface RestoredPartition {
   readonly isDamaged: boolean
 }
 
-/** A restored topic. Without `isInPoint` and `isTiered` it is empty. */
+/** A restored topic. It has no records unless `isInPoint` or `isTiered` is true. */
 export interface RestoredTopic {
   readonly name: string
   readonly topicId: string
-  /** Whether its records come from the restore point. */
+  /** Whether the topic's records come from the restore point. */
   readonly isInPoint: boolean
   readonly isTiered: boolean
   readonly replicationFactor: number
@@ -179,12 +196,15 @@ export interface RestoreReport {
   /** When the oldest group offsets were saved. */
   readonly groupsAt: number | null
   readonly schemasAt: number | null
-  /** The dry run of a restore point reads no records, so it takes `groups` and `schemaRecords` from the newest snapshot. */
+  /**
+   * The number of restored items of each kind. A dry run of a restore point reads no records, so it takes `groups` and
+   * `schemaRecords` from the newest snapshot.
+   */
   readonly counts: Readonly<Record<'acls' | 'users' | 'quotas' | 'groups' | 'schemaRecords', number>>
-  /** Without internal topics and that of the schema registry. */
+  /** The restored topics, excluding internal topics and the schema registry's topic. */
   readonly topics: readonly RestoredTopic[]
   readonly loweredOffsets: readonly LoweredOffset[]
-  /** Missing and corrupt objects. A restore then needs `allowMissing`. */
+  /** Missing and corrupt objects. If there are any, a restore requires `allowMissing`. */
   readonly damage: readonly string[]
   /** What else the operator should know. */
   readonly notes: readonly string[]
@@ -234,7 +254,7 @@ interface Results {
 const POLL_MS = 100
 const UNDELETE_SINCE = 2
 
-/** Starts the action in a broker, and follows it to its end. */
+/** Starts the action on a broker, and polls until it completes. */
 export async function runRestore<Action extends keyof Results>(
   call: AdminCall,
   action: Action,
@@ -261,7 +281,7 @@ export async function runRestore<Action extends keyof Results>(
     allowMissing,
     maxReplicationFactor,
   }
-  // Only the broker that runs a restore knows its progress.
+  // Keep polling the same broker, because only it knows the restore's progress.
   const broker = await call.retry('restore', () => lowestBroker(call))
   for (let shown = ''; ;) {
     const { progress, report } = await call.retry('restore', () => pollRestore(call, broker, request))
@@ -271,7 +291,10 @@ export async function runRestore<Action extends keyof Results>(
   }
 }
 
-/** Deletes a topic after a restore point. A cluster that cannot do so is asked nothing about the topic. */
+/**
+ * Takes a restore point and deletes the topic. If the cluster does not support this, reports that without looking up
+ * the topic.
+ */
 export async function backUpAndDelete(
   call: AdminCall,
   name: string,

@@ -97,7 +97,10 @@ export class ScramAdmin {
     return unwrapAll('users', outcomes)
   }
 
-  /** Sets passwords, and replaces those that the users have for the same mechanism. Rejects with `BatchError` if any credential fails. */
+  /**
+   * Sets passwords, replacing any existing credential for the same user and mechanism. Rejects with `BatchError` if any
+   * credential fails.
+   */
   async set(credentials: readonly NewScramCredential[], options: CallOptions = {}): Promise<void> {
     check('admin.scram.set', SCRAM.set, { credentials, options })
     const upsertions = await Promise.all(credentials.map(hashCredential))
@@ -150,7 +153,7 @@ export class ScramAdmin {
   }
 }
 
-/** A setting that only brokers with support for importing credentials have. */
+/** A broker setting whose presence shows that the broker can import credentials. */
 const KNOWN_WITH = 'producer.id.first'
 
 async function checkImports(call: AdminCall): Promise<void> {
@@ -167,7 +170,7 @@ async function checkImports(call: AdminCall): Promise<void> {
 }
 
 async function hashCredential({ user, mechanism, password, iterations = ITERATIONS }: NewScramCredential) {
-  // Generic argument validation would include the invalid value in its message.
+  // Check the password here, because the generic validation would quote it in its error message.
   if (typeof password !== 'string' || password === '')
     throw new MillraceError('CONFIG_INVALID', `admin.scram.set: the password of user ${user} must be a string`, {
       fix: 'Pass a non-empty password.',

@@ -50,9 +50,9 @@ export class ShareGroupAdmin {
   }
 
   /**
-   * Sets start offsets of a group without members, and creates the group if it does not exist. All records from there on are delivered again,
-   * also finished ones, and their delivery counts start at 0. Rejects with NON_EMPTY_GROUP if the group has members. After an error some of
-   * the offsets may be set.
+   * Sets the start offsets of a group without members, creating the group if needed. All records from those offsets on
+   * are delivered again, even finished ones, and their delivery counts restart at 0. Rejects with NON_EMPTY_GROUP if
+   * the group has members. After an error, some of the offsets may have been set.
    */
   async alterOffsets(groupId: string, offsets: readonly NewOffset[], options: CallOptions = {}): Promise<void> {
     check('admin.shareGroups.alterOffsets', GROUPS.alterOffsets, { groupId, offsets, options })
@@ -61,7 +61,7 @@ export class ShareGroupAdmin {
     )
   }
 
-  /** Deletes what a group without members knows about these topics. It starts them again according to `share.auto.offset.reset`. */
+  /** Deletes an empty share group's state for these topics. The group then starts over at `share.auto.offset.reset`. */
   async deleteOffsets(groupId: string, topics: readonly string[], options: CallOptions = {}): Promise<void> {
     check('admin.shareGroups.deleteOffsets', DELETE_OFFSETS, { groupId, topics, options })
     const request = { groupId, topics: [...new Set(topics)].map((topicName) => ({ topicName })) }
@@ -78,7 +78,7 @@ export class ShareGroupAdmin {
 
 const DELETE_OFFSETS = namedArguments({ groupId: text, topics: listOf(text, 'a list of topic names'), options: limits })
 
-/** An outcome for each group, in input order. */
+/** Fetches the start offsets of each share group, in input order. */
 export function shareOffsets(
   call: AdminCall,
   coordinators: Coordinators,
@@ -117,7 +117,7 @@ async function offsetsOfGroups(
   return new Map(groupIds.map((groupId) => [groupId, captureOutcome(() => readOffsets(groupId, byId.get(groupId)))]))
 }
 
-/** The topic was deleted while the broker collected the offsets. */
+/** The errors that mean that a topic was deleted while the broker was collecting the offsets. */
 const DELETED: ReadonlySet<number> = new Set([ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, ErrorCode.UNKNOWN_TOPIC_ID])
 
 function readOffsets(

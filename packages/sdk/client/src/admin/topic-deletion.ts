@@ -7,7 +7,7 @@ import type { AdminCall } from './calls.ts'
 import { toChangeOutcome, type Outcome } from './outcomes.ts'
 import { idsUnsupported, matchesTopic, isName, reference, formatTopicRef, type TopicRef, topicsAt } from './topics.ts'
 
-/** Versions from 6 on delete by name or by id, earlier ones only by name. */
+/** The first DeleteTopics version that can delete by ID as well as by name. */
 const DELETES_BY_ID = 6
 /** How long to wait for the other brokers after the first response. A healthy broker responds from memory, and a deletion must not wait for a stalled one. */
 const LATER_RESPONSES_MS = 100
@@ -18,7 +18,7 @@ const UNKNOWN_TOPIC_ERRORS: ReadonlySet<ErrorCode> = new Set([
   ErrorCode.UNKNOWN_TOPIC_ID,
 ])
 
-/** By topic name; `ZERO_UUID` for a topic without an id. */
+/** The known IDs of each topic name. A topic without an ID has `ZERO_UUID`. */
 type TopicIds = ReadonlyMap<string, readonly string[]>
 
 export async function deleteTopics(call: AdminCall, topics: readonly TopicRef[]): Promise<readonly Outcome<void>[]> {
@@ -33,11 +33,11 @@ export async function deleteTopics(call: AdminCall, topics: readonly TopicRef[])
 }
 
 /**
- * A response may be lost, and by the time of the retry the topic may have been recreated. So the topic ids are looked up before the first request,
- * which uses names, and retries use these ids.
+ * Deletes topics so that a retry cannot delete a recreated topic. It looks up the topic IDs before the first request,
+ * which uses names. If the response is lost, retries use those IDs.
  */
 class TopicDeletion {
-  /** Topics that were in more than one request: an earlier one may have deleted them. */
+  /** The topics whose deletion was retried, so an earlier request may already have deleted them. */
   readonly repeated = new Set<TopicRef>()
   private readonly requested = new Set<TopicRef>()
   private readonly call: AdminCall
@@ -81,7 +81,10 @@ class TopicDeletion {
     })
   }
 
-  /** Where there were several ids, those that brokers still know. A new id belongs to a recreated topic. */
+  /**
+   * Returns the IDs to use in a retry. If a topic had several, keeps those that brokers still know. New IDs belong to a
+   * recreated topic, and are ignored.
+   */
   private async idsToRetry(before: TopicIds): Promise<TopicIds> {
     const unclear = this.names.filter((name) => this.repeated.has(name) && (before.get(name)?.length ?? 0) > 1)
     if (unclear.length === 0) return before

@@ -1,12 +1,18 @@
-/** The topic of another cluster that `millrace migrate` has copied. The copy has the same offsets, but a new topic ID. */
+/**
+ * The source of a topic that `millrace migrate` copied from another cluster. The copy has the same offsets, but a new
+ * topic ID.
+ */
 export interface TopicOrigin {
   readonly topicId: string
   readonly isPromoted: boolean
-  /** By partition, where the copied records ended at the promotion. Later offsets hold other records than in the origin. Null or missing if unknown. */
+  /**
+   * Each partition's end offset when the mirror was promoted. Beyond it, the records differ from the source's. An entry
+   * is null or missing if unknown.
+   */
   readonly endOffsets: readonly (number | null)[]
 }
 
-/** The origin of a topic with these settings; null if it is no copy. */
+/** Reads a topic's origin from its settings. Returns null if the topic was not migrated. */
 export function topicOrigin(settings: ReadonlyMap<string, string | null>): TopicOrigin | null {
   const setting = (name: string): string => settings.get(name)?.trim() ?? ''
   const [topicId = ''] = setting('mirror.source').split(':')

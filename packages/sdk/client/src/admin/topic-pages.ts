@@ -20,7 +20,7 @@ export interface TopicPage {
 }
 
 export const FIRST_PAGE: TopicCursor = { nextCursor: null, partialTopic: null }
-/** The maximum that an Apache Kafka broker returns in one response. */
+/** The page size, which is the most partitions that Apache Kafka returns in one response. */
 const PAGE_PARTITIONS = 2_000
 
 /** The topics of a page, each with all its partitions. */
@@ -48,7 +48,10 @@ export async function topicPage(
   }
 }
 
-/** The first topic of a page may have started on the previous page. If it was recreated meanwhile, its first partitions are unknown, so it is omitted. */
+/**
+ * Returns a function that joins a topic with its partitions from the previous page. A topic that was recreated between
+ * the pages is omitted, because its first partitions are unknown.
+ */
 function joinedTo(partialTopic: DescribedTopic | null): (topic: DescribedTopic) => readonly DescribedTopic[] {
   return (topic) => {
     const isBegun = topic.name === partialTopic?.name || (topic.partitions[0]?.partitionIndex ?? 0) > 0

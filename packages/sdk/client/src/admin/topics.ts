@@ -25,7 +25,10 @@ export interface NewTopic {
   readonly partitions?: number
   /** The number of brokers that store each partition. Default: `default.replication.factor` of the broker. */
   readonly replicationFactor?: number
-  /** For each partition the brokers with its replicas, the preferred leader first. Instead of `partitions` and `replicationFactor`. */
+  /**
+   * The replicas' brokers for each partition, preferred leader first. Use this instead of `partitions` and
+   * `replicationFactor`.
+   */
   readonly assignments?: readonly (readonly number[])[]
   /** Settings of the topic, such as `{ 'cleanup.policy': 'compact' }`. The others have the broker's defaults. */
   readonly configs?: Readonly<Record<string, string>>
@@ -33,7 +36,7 @@ export interface NewTopic {
 
 /** With `validateOnly` the request is checked, but nothing is changed. */
 export interface ChangeOptions extends CallOptions {
-  /** Has the cluster check the request without changing anything. Default false. */
+  /** Validates the request on the cluster without changing anything. Default false. */
   readonly validateOnly?: boolean
 }
 
@@ -72,7 +75,10 @@ export async function createTopics(
   return outcomes
 }
 
-/** Whether the existing topic cannot be the one that was requested. */
+/**
+ * Whether the existing topic's partitions differ from the requested ones, which shows that this request did not create
+ * it.
+ */
 async function hasOtherPartitions(
   { cluster }: AdminCall,
   { name, partitions, assignments }: NewTopic,
@@ -102,9 +108,9 @@ export interface TopicListOptions extends CallOptions {
   readonly authorizedOperations?: boolean
 }
 
-/** From this version on a request can have ids without names. */
+/** The first Metadata version that can look up topics by ID alone. */
 const DESCRIBES_BY_ID = 12
-/** From this version on a response can have the authorized operations. */
+/** The first Metadata version that reports authorized operations. */
 export const REPORTS_OPERATIONS = 8
 
 export function describeTopics(
@@ -220,7 +226,7 @@ async function waitForPropagation(call: AdminCall, wanted: ReadonlyMap<string, n
     partitions.every(({ leaderId }) => leaderId >= 0)
   await withRetries('new topics', { ...call.retryPolicy, timeoutMs: PROPAGATION_TIMEOUT_MS }, async () => {
     await cluster.refreshBrokers()
-    // A metadata request may be queued behind a slow request.
+    // Set a deadline, because a metadata request may be queued behind a slow request.
     const limit = {
       ...call.retryPolicy,
       deadline: cluster.world.now() + PROPAGATION_TIMEOUT_MS,

@@ -26,7 +26,7 @@ export interface TransactionListing {
 export interface TransactionDescription extends TransactionListing {
   readonly producerEpoch: number
   readonly timeoutMs: number
-  /** In milliseconds since the Unix epoch; null if no transaction is open. */
+  /** The transaction's start time in milliseconds since the Unix epoch, or null if none is open. */
   readonly startedAt: number | null
   /** The partitions of the open transaction. */
   readonly partitions: readonly TopicPartition[]
@@ -98,8 +98,9 @@ export class TransactionAdmin {
   }
 
   /**
-   * The transactions that are open in these partitions, in the order of their first records. Rejects with `BatchError` if a partition has no leader, and
-   * with COORDINATOR_NOT_AVAILABLE if a coordinator is unavailable: its transactions would seem to hang.
+   * Lists the open transactions in these partitions, ordered by their first records. Rejects with `BatchError` if a
+   * partition has no leader. Rejects with COORDINATOR_NOT_AVAILABLE if a coordinator is down, because its transactions
+   * would wrongly appear to hang.
    */
   async openIn(
     partitions: readonly TopicPartition[],
@@ -126,7 +127,8 @@ export class TransactionAdmin {
     const unknown = open.filter(({ transactionalId }) => transactionalId === null)
     if (unknown.length === 0) return open
     await this.expectCoordinators(options)
-    // An unknown transaction may have completed between the two requests.
+    // Check again, because a transaction unknown to the coordinators may simply have completed between the two
+    // requests.
     const still = await this.withoutIds(unknown, options)
     return open.filter((one) => one.transactionalId !== null || still.some((two) => isSame(one, two)))
   }
@@ -156,7 +158,7 @@ export class TransactionAdmin {
 
   private async expectCoordinators(options: CallOptions): Promise<void> {
     const [topic] = await this.calls.run(options, (call) => describeTopics(call, [TRANSACTION_STATE_TOPIC]))
-    // Without the topic there is no coordinator that could know a transaction.
+    // If `__transaction_state` does not exist, there are no coordinators to check.
     if (topic instanceof KafkaError && topic.code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) return
     if (topic === undefined || topic instanceof Error)
       throw topic ?? new Error(`no metadata for ${TRANSACTION_STATE_TOPIC}`)
@@ -211,7 +213,7 @@ function isSame(one: TransactionKey, two: TransactionKey): boolean {
   )
 }
 
-/** The transaction timeout of an id without a producer, which has no effect. It must be positive. */
+/** The transaction timeout sent when fencing a producer. It has no effect, but must be positive. */
 const FENCED_TIMEOUT_MS = 60_000
 
 async function describeTransaction(connection: Connection, transactionalId: string): Promise<TransactionDescription> {

@@ -21,9 +21,15 @@ export type BatchPlace = BatchPosition
 
 /** Batches as the broker stores them, with the partition's state. */
 export interface StoredBatches {
-  /** Begins with the batch that contains the offset, or the next one, and may end with an incomplete batch. Empty if there was none in time. */
+  /**
+   * The batches, starting with the one that contains or follows the offset. The last may be incomplete. Empty if none
+   * arrived in time.
+   */
   readonly bytes: Uint8Array
-  /** No other partition's data preceded this one in the response. In that case a broker that has batches returns at least one, unless it is still downloading them from remote storage. */
+  /**
+   * Whether no other partition's data came earlier in the response. If so, the broker returns at least one batch,
+   * unless it has none or is still downloading from remote storage.
+   */
   readonly wasFirst: boolean
   readonly highWatermark: number
   /** The first offset of the oldest open transaction, or the high watermark. */
@@ -35,18 +41,29 @@ export interface StoredBatches {
 
 const SETTINGS = { minBytes: 1, committedOnly: false }
 const IDLE_WAIT_MS = 500
-/** Partitions that have just run out of batches must not hold up those that have more. */
+/**
+ * The fetch wait for busy partitions. It is short, so that those that have run out of batches do not hold up the rest.
+ */
 const BUSY_WAIT_MS = 20
-/** One record completes the long poll of all idle partitions. With thousands of them, a request per record would saturate both sides. */
+/**
+ * The pause between long polls, per idle partition. A single record ends the poll for all of them, so with thousands of
+ * partitions, a request per record would saturate client and broker.
+ */
 const BACKOFF_PER_PARTITION_MS = 0.25
 const PARTITION_BYTES = 1024 * 1024
 const MAX_BYTES = 8 * 1024 * 1024
-/** Apache Kafka withholds a response that exceeds what remains of ten seconds of the quota. So the longer it does, the less is requested. */
+/**
+ * While responses are withheld, the fetch size is halved at this interval. Apache Kafka withholds any response that
+ * exceeds the remaining quota of its ten-second window.
+ */
 const HALVED_AFTER_MS = 5_000
 const MIN_BYTES = 16 * 1024
-/** A broker may return a throttle time of days, and its quota may be raised meanwhile. */
+/** The longest throttle time that is honored. A broker may return days, but the quota may be raised in the meantime. */
 const MAX_THROTTLE_MS = 30_000
-/** Apache Kafka never sends a batch that is larger than ten seconds of the quota. */
+/**
+ * How long a response may be withheld before the read fails. Apache Kafka never sends a batch larger than ten seconds'
+ * worth of quota.
+ */
 const MAX_WITHHELD_MS = 120_000
 const WITHHELD =
   'the broker has throttled all fetches for two minutes: raise the consumer_byte_rate quota of this client'
@@ -60,7 +77,10 @@ interface PendingRead extends FetchPosition {
   reject(error: Error): void
 }
 
-/** Requests that are not queued behind each other: a broker processes the requests of one connection sequentially. */
+/**
+ * The connections for one kind of fetch. A broker handles a connection's requests sequentially, so separate lanes keep
+ * one kind from blocking another.
+ */
 interface Lane {
   readonly pool: ConnectionPool
   readonly maxWaitMs: number
@@ -77,7 +97,10 @@ export class BatchReader {
   private readonly settings: typeof SETTINGS & { readonly maxPartitionBytes: number }
   private readonly busy: Lane
   private readonly idle: Lane
-  /** Partitions without batches at the last call, each with its offset: another caller may still be behind that. */
+  /**
+   * The offset at which each idle partition last returned no batches. A caller at a lower offset may still have batches
+   * to read.
+   */
   private readonly quiet = new Map<string, number>()
   private readonly refresher: MetadataRefresher
   private readonly closed: () => void
@@ -97,8 +120,11 @@ export class BatchReader {
   }
 
   /**
-   * Waits up to half a second for batches, but only briefly at the first call and after one that had some. Waits longer while throttled, and rejects with
-   * THROTTLING_QUOTA_EXCEEDED after two minutes of that. Rejects with `KafkaError` if the partition has an error, and with other errors if its leader does not respond.
+   * Reads the batches at a position, waiting up to half a second for some. The wait is shorter on the first call, and
+   * after a call that returned batches.
+   *
+   * While throttled, it waits up to two minutes and then rejects with THROTTLING_QUOTA_EXCEEDED. It also rejects with
+   * `KafkaError` for a partition error, and with other errors if the leader does not respond.
    */
   read({ topic, topicId, partition, offset: next }: BatchPosition): Promise<StoredBatches> {
     return new Promise((resolve, reject) => {
@@ -118,7 +144,7 @@ export class BatchReader {
     this.closed()
   }
 
-  /** Deferred, so that calls for many partitions are merged into one request. */
+  /** Schedules a send, so that concurrent reads of many partitions are merged into one request. */
   private sendSoon(): void {
     if (this.isSending) return
     this.isSending = true
@@ -134,7 +160,7 @@ export class BatchReader {
   private async refreshTopics(): Promise<void> {
     const { cluster } = this
     const unknown = new Set(this.reads.map(({ topic }) => topic).filter((topic) => cluster.isStale(topic)))
-    // `send` rejects the reads of topics that have another error.
+    // Handle only authorization errors here. `send` rejects the reads of topics with other errors.
     if (unknown.size > 0) this.deny(denialsAmong([...unknown], await cluster.update([...unknown]).catch(() => null)))
   }
 
@@ -152,7 +178,7 @@ export class BatchReader {
       const leader = this.cluster.isRecreated(pending) ? -1 : this.cluster.leader(pending.topic, pending.partition)
       const lane = this.quiet.get(readKey(pending)) === pending.next ? this.idle : this.busy
       const together = requests.get(lane)?.get(leader) ?? new Map<string, PendingRead>()
-      // A response does not include the requested offset, so a request lists each partition once.
+      // Fetch only one offset per partition, because a response does not say which offset it is for.
       const key = `${pending.topic}/${pending.partition}`
       if (leader < 0) this.refuse(pending, this.withoutLeader(pending))
       else if (lane.requested.has(leader) || together.has(key)) left.push(pending)
@@ -177,13 +203,13 @@ export class BatchReader {
     pending.reject(error)
   }
 
-  /** Never rejects. */
+  /** Sends one Fetch request for these reads. Never rejects. */
   private async sendFetch(lane: Lane, leader: number, reads: readonly PendingRead[]): Promise<void> {
     const { pool, requested, maxWaitMs } = lane
     requested.add(leader)
     const { cluster } = this
     const beganMs = cluster.world.now()
-    // The broker fills its response in this order, so the partitions are rotated.
+    // Start at a random partition for fairness, because the broker fills its response in request order.
     const first = Math.floor(cluster.world.random() * reads.length)
     const positions = [...reads.slice(first), ...reads.slice(0, first)]
     const query = { broker: leader, positions, maxBytes: maxBytesFor(reads, beganMs) }
@@ -214,7 +240,10 @@ export class BatchReader {
     })
   }
 
-  /** A broker responds to a client that exceeds its quota with no partitions and a throttle time (KIP-219). */
+  /**
+   * Retries a throttled read. A client that exceeds its quota gets a response with a throttle time and no partitions
+   * (KIP-219).
+   */
   private retryRead(pending: PendingRead, what: string): void {
     const nowMs = this.cluster.world.now()
     pending.withheldAtMs ??= nowMs

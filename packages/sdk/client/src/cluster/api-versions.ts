@@ -3,7 +3,7 @@ import { AbsentFieldError } from '@millrace/codec'
 import type { Api, ApiVersionsResponse } from '@millrace/protocol'
 import { KafkaError } from '../errors.ts'
 
-/** The API without its later versions. */
+/** Returns a copy of the API that is limited to versions up to `last`. */
 export function withMaxVersion<Q, R>(last: number, api: Api<Q, R>): Api<Q, R> {
   return { ...api, versions: [api.versions[0], last] }
 }
@@ -14,7 +14,7 @@ export class ApiVersions {
   private readonly ranges: ReadonlyMap<number, ApiVersionsResponse['apiKeys'][number]>
   private readonly features: ReadonlyMap<string, number>
 
-  /** Without a response nothing is supported. */
+  /** Without an ApiVersions response, no API counts as supported. */
   constructor(broker: string, response?: ApiVersionsResponse) {
     this.broker = broker
     this.ranges = new Map(response?.apiKeys.map((range) => [range.apiKey, range]))

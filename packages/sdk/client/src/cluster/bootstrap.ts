@@ -19,7 +19,7 @@ export class Bootstrap {
   private readonly options: BootstrapOptions
   private readonly signal: AbortSignal
   private discovered: readonly Address[] = []
-  /** Null until the first search, and after one that reached no broker. */
+  /** The latest call of `discoverBrokers`. Null before the first search, and after a search that reached no broker. */
   private discovery: Promise<void> | null = null
 
   constructor(options: BootstrapOptions, signal: AbortSignal) {
@@ -31,7 +31,7 @@ export class Bootstrap {
     return [...this.discovered, ...this.options.bootstrap]
   }
 
-  /** Runs a search for a responding broker, after a discovery if one is due. */
+  /** Runs a search for a reachable broker, first calling `discoverBrokers` if needed. */
   search<T>(run: () => Promise<T>): Promise<T> {
     const { discoverBrokers } = this.options
     if (discoverBrokers === undefined) return run()
@@ -52,7 +52,7 @@ export class Bootstrap {
       const message = `the discovery of brokers failed: ${describeThrown(cause).message}`
       if (this.addresses.length === 0 || cause instanceof ClosedError)
         throw isFinal(cause) ? cause : new ConnectionError(message, { cause })
-      // The previous addresses may work again.
+      // Only warn, because the previously known addresses may work again.
       world.warn('MILLRACE_DISCOVERY_FAILED', message)
     }
   }

@@ -11,7 +11,7 @@ import { IdleNames } from './idle-names.ts'
 export interface AnyRequest<R> {
   readonly pool: ConnectionPool
   readonly send: (connection: Connection) => Promise<R>
-  /** The request is quick, so it may use an idle connection of another pool instead of a new one. */
+  /** Whether the request is quick enough to borrow another pool's idle connection instead of opening one. */
   readonly mayBorrow?: boolean
 }
 
@@ -23,9 +23,11 @@ export interface Reply<R> {
 
 /** A broker that has not responded within this time may be unreachable, so the next one is tried in parallel. */
 const HEAD_START_MS = 1_000
-/** A failed broker is skipped for this time, which is too short for a topic to be considered missing. */
+/**
+ * How long a failed broker is skipped. This is shorter than the time after which an unknown topic counts as missing.
+ */
 const FAILURE_BACKOFF_MS = 2_000
-/** Longer than the usual time between two lookups of a subject. */
+/** How long the last lookup of a subject (such as a topic) is remembered. It exceeds the usual time between lookups. */
 const IDLE_MS = 3_600_000
 
 /**
@@ -36,7 +38,7 @@ export class Brokers {
   private readonly options: ConnectionOptions
   private readonly bootstrap: Bootstrap
   private running: ReadonlyMap<number, Address> = new Map()
-  /** By address, until it responds again. */
+  /** When each address last failed. The entry is removed when the broker responds again. */
   private readonly failedAt = new Map<string, number>()
   /** For each subject, such as a topic: the address that served its last lookup, and the number of that lookup. */
   private readonly turns = new Map<string, { readonly address: string; readonly number: number }>()
@@ -69,7 +71,10 @@ export class Brokers {
     return [...this.running.values()]
   }
 
-  /** Uses the same broker for as long as it responds, so that the application does not see a change and then the state before it. */
+  /**
+   * Sends a request to any broker. It sticks to one broker while that responds, so that the application never sees
+   * metadata go back in time.
+   */
   sendToAny<R>(request: AnyRequest<R>): Promise<Reply<R>> {
     return this.bootstrap.search(() =>
       this.sendInOrder(this.byFailure([...this.known, ...this.unusedBootstrap]), request),
@@ -77,8 +82,8 @@ export class Brokers {
   }
 
   /**
-   * Queries the broker after the one that last responded for these subjects. With `orBootstrap` the bootstrap addresses are included when no
-   * other broker is left. Otherwise they are tried only when no broker responds.
+   * Sends a lookup to the next broker in the rotation for these subjects. Bootstrap addresses are normally tried only
+   * if no broker responds. With `orBootstrap`, they also join the rotation when no other broker is left.
    */
   async lookUp<R>(
     subjects: readonly string[],
@@ -118,7 +123,7 @@ export class Brokers {
       }
       const sendOverOwn = (): Promise<R> => pool.connect(from).then(sendOver)
       const borrowed = mayBorrow && pool.existing(from) === null ? this.idleConnection(from) : null
-      // A producer that has lent or adopted the connection may close it. Only the closing of `pool` ends the request.
+      // Retry if a producer closed the connection that it had lent or adopted. Only closing `pool` cancels the request.
       const response = await (borrowed === null ? sendOverOwn() : sendOver(borrowed)).catch((error: Error) =>
         error instanceof ClosedError && !isOver() ? sendOverOwn() : Promise.reject(error),
       )
@@ -133,19 +138,21 @@ export class Brokers {
           if (!(error instanceof ClosedError) && !isUnsupported(error)) failed(address)
           throw error
         }),
-      // An expensive request must not be sent to all brokers in quick succession.
+      // Double the head start for each unanswered request, so that an expensive one does not hit all brokers in quick
+      // succession.
       headStartMs: () => Math.min(HEAD_START_MS, connectTimeoutMs, requestTimeoutMs) * 2 ** unanswered,
       slow: failed,
       isFinal: (error, address) =>
         error instanceof ClosedError ||
         (error instanceof KafkaError && (accepted === undefined || accepted === formatAddress(address))),
-      // Once the cluster was reached, one wrong address does not turn an outage into a fatal error.
+      // Prefer a retriable error once the cluster has been reached, so that one wrong address does not make an outage
+      // fatal.
       choose: (errors) =>
         (this.running.size > 0 ? errors.findLast(isRetriable) : undefined) ?? (errors.at(-1) as Error),
     })
   }
 
-  /** Returns the function that takes the pool back. */
+  /** Lets requests borrow a pool's idle connections. Returns a function that ends the loan. */
   lend(pool: ConnectionPool): () => void {
     this.lenders.add(pool)
     return () => void this.lenders.delete(pool)
@@ -184,7 +191,7 @@ export class Brokers {
     return [...all.filter((address) => !isBackingOff(address)), ...this.byFailure(all.filter(isBackingOff))]
   }
 
-  /** Those that have failed come last, the latest failure at the end. */
+  /** Sorts the addresses so that failed ones come last, with the most recent failure at the end. */
   private byFailure(addresses: readonly Address[]): readonly Address[] {
     const failedAt = (address: Address): number => this.failedAt.get(formatAddress(address)) ?? -1
     return addresses.toSorted((a, b) => failedAt(a) - failedAt(b))

@@ -7,11 +7,11 @@ import { unknownDenial } from './denials.ts'
 export interface ErrorFields {
   readonly errorCode: number
   readonly errorMessage?: string | null
-  /** See `markDenials`. */
+  /** The details of an authorization error, added by `markDenials`. */
   readonly denial?: Denial | undefined
 }
 
-/** The error for a part of a response that has one, or that the broker omitted. Every error code of a broker becomes an error here. */
+/** Creates the `KafkaError` for a failed or missing part of a response. All broker error codes are converted here. */
 export function responseError(response: ErrorFields | undefined, what: string): KafkaError {
   if (response === undefined)
     return new KafkaError(ErrorCode.UNKNOWN_SERVER_ERROR, what, 'the broker omitted it from its response')
@@ -31,7 +31,10 @@ export function checkTopicResponse(response: ErrorFields | undefined, what: stri
   checkExisting(response, what, 'the topic does not exist')
 }
 
-/** The same for partitions. The response does not indicate whether the whole topic is unknown. */
+/**
+ * Like `checkTopicResponse`, for partitions. The response does not say whether the topic or only the partition is
+ * unknown.
+ */
 export function checkPartitionResponse(response: ErrorFields | undefined, what: string): void {
   checkExisting(response, what, 'the topic or the partition does not exist')
 }

@@ -27,7 +27,7 @@ export interface ClusterOptions extends ConnectionOptions, BootstrapOptions {
 /** Every broker knows a new topic within this time. A topic that is unknown for longer does not exist. */
 export const UNKNOWN_TOPIC_TIMEOUT_MS = 3_000
 
-/** What ends the retries of a lookup: a signal and the client's retry timeout, or a signal and another timeout. */
+/** Limits a lookup's retries. A bare signal uses the client's retry timeout, and an object supplies its own. */
 export type LookupLimit = AbortSignal | Pick<RetryPolicy, 'signal' | 'timeoutMs' | 'setting'>
 
 /** The client's metadata of the cluster: brokers, topics and partition leaders. */
@@ -82,7 +82,10 @@ export class Cluster {
     })
   }
 
-  /** A schedule topic exists only if its target does, and a scheduler has created it. */
+  /**
+   * Returns the error for a missing topic. A schedule topic is a special case: it exists only once a scheduler has
+   * created it for an existing target.
+   */
   private missingTopicError(name: string): KafkaError {
     const code = ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
     const target = scheduleTarget(name)
@@ -93,15 +96,15 @@ export class Cluster {
     return Object.assign(error, { fix })
   }
 
-  /** The same. If the topic does not exist, a cluster with `auto.create.topics.enable` creates it. */
+  /** Like `topic`, but lets a cluster with `auto.create.topics.enable` create a missing topic. */
   async topicOrNew(name: string, signal: AbortSignal): Promise<TopicMetadata> {
     await withRetries(`topic ${name}`, this.retryPolicy(signal), () => this.metadata.update([name], { creates: true }))
     return this.topic(name, signal)
   }
 
   /**
-   * The same, but including partitions that were added since the last metadata request: it refreshes while `partition` is unknown, for as
-   * long as metadata may take to propagate. With `Infinity` it refreshes once, so that the result is always fresh.
+   * Like `topic`, but keeps refreshing while `partition` is unknown, for as long as new partitions may take to
+   * propagate. A `partition` of `Infinity` forces one refresh.
    */
   async topicWith(partition: number, name: string, limit: LookupLimit = this.signal): Promise<TopicMetadata> {
     const isNew = this.cachedTopic(name) === null
@@ -135,7 +138,7 @@ export class Cluster {
     return this.topics.get(topic)?.partitions[partition]?.leader ?? -1
   }
 
-  /** Whether the metadata of a topic is missing or stale. With a `share` below 1: whether it has reached that share of its maximum age. */
+  /** Whether a topic's metadata is missing, or older than the fraction `share` of its maximum age. */
   isStale(name: string, share = 1): boolean {
     const cachedTopic = this.topics.get(name)
     return (
@@ -148,7 +151,10 @@ export class Cluster {
     return this.topics.missingForMs(name)
   }
 
-  /** Applies the new leader that a broker reported together with an error (KIP-951). Returns false if it is not newer than the known one, or of a deleted topic. */
+  /**
+   * Applies the new leader that a broker reported with an error (KIP-951). Returns false if that leader is not newer
+   * than the known one, or belongs to a deleted topic.
+   */
   updateLeader(
     topicPartition: { readonly topic: string; readonly topicId: string; readonly partition: number },
     current: { readonly leaderId: number; readonly leaderEpoch: number },
@@ -157,7 +163,7 @@ export class Cluster {
     return this.topics.updateLeader(topicPartition.topic, topicPartition.partition, current)
   }
 
-  /** As `update`, but rejects with the `KafkaError` of the first of these topics that has one. */
+  /** Like `update`, but rejects with the first `KafkaError` for any of these topics. */
   async refresh(names: readonly string[]): Promise<void> {
     const errors = await this.update(names)
     for (const name of names) {
@@ -167,8 +173,8 @@ export class Cluster {
   }
 
   /**
-   * Requests the metadata of these topics, and removes those that do not exist. Resolves with the errors of the others. Concurrent calls for the same
-   * topics share one request, whose errors may also be about topics that only the other call requested.
+   * Refreshes the metadata of these topics, and drops nonexistent ones from the cache. Resolves with any other topic
+   * errors. Concurrent calls can share a request, so the errors may include topics that another call requested.
    */
   async update(names: readonly string[]): Promise<TopicErrors> {
     const running = this.refreshing
@@ -194,7 +200,7 @@ export class Cluster {
     await this.metadata.update([])
   }
 
-  /** Throws `ConnectionError` if the broker is unknown. */
+  /** Returns a broker's address. Throws `ConnectionError` if the broker is unknown. */
   addressOf(id: number): Address {
     const address = this.brokers.addressOf(id)
     if (address !== undefined) return address
@@ -207,8 +213,8 @@ export class Cluster {
   }
 
   /**
-   * As `broker`, but may take over the connection of the lookups. That must lead to the broker's advertised address,
-   * because any other bootstrap address may be a load balancer.
+   * Like `broker`, but may take over the metadata connection. It does so only if that goes to the broker's advertised
+   * address, because any other bootstrap address may be a load balancer.
    */
   async adoptOrConnect(pool: ConnectionPool, id: number): Promise<Connection> {
     const address = this.addressOf(id)
@@ -255,7 +261,10 @@ export function areOfDifferentTopics(one: string, other: string): boolean {
   return one !== ZERO_UUID && other !== ZERO_UUID && one !== other
 }
 
-/** For the constructors of exported classes: throws a `MillraceError` if an application calls them directly, and names the right function. */
+/**
+ * Guards the constructors of exported classes. If an application calls one directly, throws a `MillraceError` that
+ * names the factory function to use.
+ */
 export function requireCluster(cluster: unknown, maker: string): void {
   if (cluster instanceof Cluster) return
   throw new MillraceError('CONFIG_INVALID', `Do not create this class with "new": use ${maker}.`)

@@ -10,16 +10,19 @@ const { listOf, objectOf, optional, text, whole, integerAtLeast } = argument
 /** A committed offset of a group. */
 export interface CommittedOffset extends TopicPartition {
   readonly offset: number
-  /** -1 if the consumer did not commit it. */
+  /** The committed leader epoch, or -1 if the consumer committed none. */
   readonly leaderEpoch: number
   readonly metadata: string
 }
 
 /** A committed offset, with the details needed to mirror offsets between clusters. */
 export interface MarkedOffset extends CommittedOffset {
-  /** How many times it was copied from another cluster. 0 if a client has committed it, and while members read its topic. */
+  /**
+   * How many times the offset was mirrored from another cluster. It is 0 if a local client committed it, or while
+   * members are reading its topic.
+   */
   readonly copies: number
-  /** A transaction may still change it. Then `offset` is -1. */
+  /** Whether an open transaction may still change the offset. If so, `offset` is -1. */
   readonly isPending: boolean
 }
 
@@ -44,7 +47,7 @@ export interface ReadOffset extends NewOffset {
 
 /** An offset that is mirrored from another cluster. */
 export interface OffsetCopy extends NewOffset {
-  /** One more than `copies` of the offset that it replaces. Default 1. */
+  /** The copy's sequence number: the `copies` of the offset that it replaces, plus one. Default 1. */
   readonly copies?: number
 }
 
@@ -65,21 +68,27 @@ export interface ConsumerGroupMetadata {
   readonly instanceId: string | null
 }
 
-/** Later versions identify topics only by id, so that an offset never applies to a recreated topic. */
+/**
+ * OffsetFetch up to version 9, the last that identifies topics by name. Later versions use IDs, so that an offset never
+ * applies to a recreated topic.
+ */
 const OffsetFetchByNameApi = withMaxVersion(9, OffsetFetchApi)
 export const OffsetCommitByNameApi = withMaxVersion(9, OffsetCommitApi)
 
-/** From this version on a request can ask for stable offsets. */
+/** The first OffsetFetch version that can require stable offsets. */
 const STABLE_OFFSETS = 7
-/** From this version on one request can have several groups, in another field. */
+/** The first OffsetFetch version that takes several groups, in a separate field. */
 const MANY_GROUPS = 8
 
 type FetchedOffset = CommittedOffset & { readonly result: ErrorFields }
 
 export interface WantedOffsets {
-  /** Null for all partitions for which the group has committed an offset. */
+  /** The partitions to fetch, or null for all that have a committed offset. */
   readonly partitions: readonly (TopicPartition | IdentifiedPartition)[] | null
-  /** Fails with UNSTABLE_OFFSET_COMMIT, which is retried, while a transaction may still commit an offset. */
+  /**
+   * If true, the request fails with the retriable UNSTABLE_OFFSET_COMMIT while a transaction may still commit an
+   * offset.
+   */
   readonly requireStable: boolean
 }
 
@@ -92,7 +101,7 @@ export async function fetchCommittedOffsets(
   return (await sendOffsetFetch(connection, groupId, wanted)).map(toCommittedOffset)
 }
 
-/** The same with the error of each partition. */
+/** Like `fetchCommittedOffsets`, but returns each partition's error instead of rejecting. */
 export async function sendOffsetFetch(
   connection: Connection,
   groupId: string,
@@ -135,7 +144,7 @@ export async function offsetsOfGroups(
   return fetchGroupOffsets(connection, groupIds, { requireStable: false, memberEpoch: -1, convert: toCommittedOffset })
 }
 
-/** The same with their marks. */
+/** Like `offsetsOfGroups`, but also reports which offsets are mirrored or pending. */
 export async function markedOffsetsOfGroups(
   connection: Connection,
   groupIds: readonly string[],
@@ -147,7 +156,7 @@ export async function markedOffsetsOfGroups(
   })
 }
 
-/** The leader epoch with which a copy is committed. */
+/** Returns the special leader epoch with which a mirrored offset is committed. */
 export function epochOfCopy({ copies = 1 }: OffsetCopy): number {
   return MIRRORED_OFFSET_EPOCH + 1 - copies
 }
@@ -167,11 +176,11 @@ function toCommittedOffset({ result, ...offset }: FetchedOffset): CommittedOffse
 interface GroupsQuery<T> {
   readonly requireStable: boolean
   readonly memberEpoch: number
-  /** An exception becomes the error of that group. */
+  /** Converts a fetched offset. If it throws, the error becomes that group's outcome. */
   readonly convert: (response: FetchedOffset) => T
 }
 
-/** Uses one request for all groups if the broker supports that. */
+/** Fetches the offsets of several groups, in a single request if the broker supports that. */
 async function fetchGroupOffsets<T>(
   connection: Connection,
   groupIds: readonly string[],

@@ -61,7 +61,10 @@ export class ConnectionPool {
     return known?.open === true && this.established.has(known) ? known : null
   }
 
-  /** Takes over an idle connection of another pool as the first one to this address, which saves its handshakes. */
+  /**
+   * Takes over another pool's idle connection if this pool has not connected to the address yet. This saves the
+   * handshakes.
+   */
   adopt(other: ConnectionPool, address: Address): void {
     const key = formatAddress(address)
     const connection = this.closed || this.connections.has(key) ? null : other.existing(address)

@@ -39,7 +39,7 @@ export interface ConnectionOptions {
 /** A request, or a function that builds it for the negotiated version, because some APIs moved their fields. */
 export type Versioned<Q> = Q | ((version: number) => Q)
 
-/** A healthy broker responds within this time if it can respond from memory. */
+/** How long a healthy broker may take for a request that it serves from memory. */
 export const PROMPT_MS = 5_000
 
 /** How the client identifies itself to brokers. */
@@ -76,9 +76,15 @@ export class Connection {
   private connected = false
   /** Settles when the socket is connected, or closed. */
   private readonly connecting = Promise.withResolvers<void>()
-  /** When the broker rejected the client, in milliseconds of the client's clock: another attempt would have the same result. */
+  /**
+   * When the broker rejected the client, in milliseconds on the client's clock. An immediate retry would be rejected
+   * too.
+   */
   rejectedAt = Number.NEGATIVE_INFINITY
-  /** Whether requests in flight are withdrawn at the end. Otherwise TCP can deliver them minutes later. */
+  /**
+   * Whether closing with requests in flight resets the connection. Otherwise TCP could still deliver them minutes
+   * later.
+   */
   withdrawsRequests = false
   /** The number of responses received. */
   private responses = 0
@@ -87,7 +93,10 @@ export class Connection {
   /** Rejects when the connection fails. */
   private readonly broken = Promise.withResolvers<never>()
 
-  /** The correlation ids continue those of `previous`, as in Java and librdkafka. An isolated broker recognises a client that reconnects by them. */
+  /**
+   * Correlation IDs continue from `previous`, as in Java and librdkafka. An isolated broker uses them to recognize a
+   * reconnecting client.
+   */
   constructor(address: Address, options: ConnectionOptions, previous?: Connection) {
     this.correlationId = previous?.correlationId ?? 0
     const minMs = previous?.failure instanceof TimeoutError ? 2 * previous.promptMs : PROMPT_MS
@@ -158,12 +167,18 @@ export class Connection {
     return response
   }
 
-  /** Like `send` with a short timeout, which applies only on an idle connection: otherwise it would abort the slow request ahead of this one. */
+  /**
+   * Like `send`, with a short timeout. The timeout applies only if the connection is idle, because it would otherwise
+   * abort a slow request ahead of this one.
+   */
   sendPromptly<Q, R>(api: Api<Q, R>, request: Versioned<Q>, timeoutMs?: number): Promise<R> {
     return this.send(api, request, this.isIdle ? timeoutMs : undefined)
   }
 
-  /** For requests without a response (acks 0). Resolves when the bytes are passed to the operating system, which a broker that reads nothing prevents. */
+  /**
+   * Sends a request that gets no response (acks=0). Resolves when the operating system has the bytes, so it can time
+   * out if the broker stops reading.
+   */
   async sendOnly<Q>(api: Api<Q>, request: Q, timeoutMs = this.options.requestTimeoutMs): Promise<void> {
     this.check()
     const parts = this.encode(api, this.version(api), request)
@@ -248,12 +263,15 @@ export class Connection {
       throw authenticator.rejections.classify(error, { nowMs: world.now(), isRenewal })
     })
     const problem = `authentication to ${this.name} took longer than ${setting} (${timeoutMs} ms)`
-    // The application's password or token callback may never return.
+    // The timeout also covers the application's password or token callback, which may never return.
     const lifetimeMs = await this.withTimeout(timeoutMs, problem, Promise.race([authenticated, this.broken.promise]))
     this.reauthenticateAt = this.options.world.now() + lifetimeMs
   }
 
-  /** Later requests wait, because the broker accepts none during a SASL exchange. */
+  /**
+   * Re-authenticates the connection. Other requests are held meanwhile, because the broker accepts none during a SASL
+   * exchange.
+   */
   private async reauthenticate(): Promise<void> {
     this.held = []
     this.reauthenticateAt = Number.POSITIVE_INFINITY
@@ -267,7 +285,7 @@ export class Connection {
     for (const outgoing of held) this.transmit(outgoing)
   }
 
-  /** SASL requests are not queued behind the authentication that they belong to. */
+  /** Sends a request, or holds it during re-authentication. SASL requests are never held. */
   private transmit(outgoing: OutgoingRequest, { isSasl = false } = {}): void {
     if (!isSasl && this.held === null && this.options.world.now() >= this.reauthenticateAt) void this.reauthenticate()
     if (!isSasl && this.held !== null) return void this.held.push(outgoing)

@@ -22,13 +22,13 @@ interface SendOptions<R> {
   /** The response timeout. */
   readonly timeoutMs: number
   readonly signal?: AbortSignal
-  /** Receives the response to each attempt, also one that comes after the signal was aborted. */
+  /** Receives the response to each attempt, even if it arrives after the signal was aborted. */
   readonly sent?: (response: Promise<R>) => void
 }
 
 interface QueryOptions<T> {
   readonly retryPolicy?: RetryPolicy
-  /** Receives the responses as they arrive, so that they are kept when others fail. */
+  /** Collects the responses as they arrive, so that they are kept if other groups fail. */
   readonly responses?: Map<string, T>
 }
 
@@ -41,7 +41,7 @@ export type Query<T> = (
 
 /** The coordinator type, with its code in the protocol. */
 const KINDS = { group: 0, 'transactional id': 1 } as const
-/** From this version on one request can have several groups, in another field. */
+/** The first FindCoordinator version that takes several keys, in a separate field. */
 export const MANY_KEYS = 4
 /** The cached coordinator of a group that was unused for this long may be evicted. */
 const IDLE_MS = 60_000
@@ -49,13 +49,13 @@ const IDLE_MS = 60_000
 /** What the coordinators are looked up for. */
 interface Purpose {
   readonly kind: keyof typeof KINDS
-  /** The permission that a denied lookup asks for. */
+  /** The permission to report as missing if a lookup is denied. */
   readonly operation: MissingPermission['operation']
 }
 
 const GROUP_MEMBER: Purpose = { kind: 'group', operation: 'read' }
 
-/** Another broker coordinates the group, or soon will: the request is retried there. */
+/** The errors that mean that the coordinator has moved or is moving. The request is retried at the new coordinator. */
 export const COORDINATOR_ERRORS: ReadonlySet<number> = new Set([
   ErrorCode.COORDINATOR_NOT_AVAILABLE,
   ErrorCode.COORDINATOR_LOAD_IN_PROGRESS,
@@ -95,7 +95,7 @@ export class Coordinators {
     { retryPolicy = this.cluster.retryPolicy(), responses = new Map<string, T>() }: QueryOptions<T> = {},
   ): Promise<ReadonlyMap<string, T>> {
     await withRetries(what, retryPolicy, async (tries) => {
-      // Lookups need other brokers to fall back on, even in a client that uses no topic.
+      // Refresh the broker list, so that lookups have other brokers to fall back on even if the client uses no topic.
       if (tries > 0 || this.cluster.brokerIds.length === 0) void this.cluster.update([]).catch(() => undefined)
       const open = groupIds.filter((groupId) => !responses.has(groupId))
       const coordinators = await Promise.all(open.map((groupId) => this.find(groupId)))
@@ -108,7 +108,7 @@ export class Coordinators {
             const hasMoved = (): Promise<boolean> => this.hasMoved(ids[0] as string, coordinator)
             const watch = { pool: this.pool, address: coordinator, hasMoved }
             const found = await unlessMoved(this.cluster, watch, (connection) => {
-              // The caller has seen the request fail, so it must not change anything.
+              // Do not send an aborted request, because the caller has already seen it fail.
               if (retryPolicy.signal.aborted) throw new ClosedError(`${what}: the request was aborted`)
               return query(connection, ids, coordinator)
             })
@@ -180,7 +180,10 @@ export class Coordinators {
     return formatAddress(this.cluster.addressOf(coordinator.id)) !== formatAddress(coordinator)
   }
 
-  /** A coordinator that is still in the cluster reports on its own that it has lost a group. */
+  /**
+   * Whether the coordinator has left the cluster and been replaced. A coordinator that is still in the cluster reports
+   * a moved group itself.
+   */
   private async hasMoved(groupId: string, coordinator: Coordinator): Promise<boolean> {
     await this.cluster.update([])
     return this.hasLeft(coordinator) && formatAddress(await this.lookUp(groupId)) !== formatAddress(coordinator)
@@ -202,7 +205,7 @@ export class Coordinators {
   }
 }
 
-/** The coordinator is correct, but is still completing the previous transaction. */
+/** Whether the error means that the coordinator is still completing the previous transaction. */
 function isBusy(error: unknown): boolean {
   return error instanceof KafkaError && error.code === ErrorCode.CONCURRENT_TRANSACTIONS
 }

@@ -1,5 +1,6 @@
-// A broker denies a request with an error code that tells only the type of the resource. The operation follows from the API, and the name from the
-// position of the code in the response, or from the request. The operations are those of Apache Kafka, which Millrace shares.
+// Works out which permission a denied request lacked. The error code gives only the resource type. The operation
+// follows from the API, and is the same in Apache Kafka and Millrace. The resource name comes from the error's position
+// in the response, or from the request.
 import { ZERO_UUID } from '@millrace/base'
 import { type Api, BackUpClusterApi, DebugNodeApi, MetadataApi, RestoreClusterApi } from '@millrace/protocol'
 import { type Denial, DENIAL_CODES } from '../security/authorization-error.ts'
@@ -7,7 +8,7 @@ import { type Denial, DENIAL_CODES } from '../security/authorization-error.ts'
 type Fields = Record<string, unknown>
 type ResourceType = Denial['resourceType']
 
-/** By API key. Every other API requires `describe`. */
+/** The operation that each API requires, by API key. Unlisted APIs require `describe`. */
 const OPERATIONS: Readonly<Record<number, Denial['operation'] | Partial<Record<ResourceType, Denial['operation']>>>> = {
   0: 'write', // Produce
   1: 'read', // Fetch
@@ -79,7 +80,7 @@ export interface Exchange {
 /** Adds the field `denial` to each part of a response that has an authorization error, for `responseError`. */
 export function markDenials(exchange: Exchange): void {
   const path: Fields[] = []
-  // Metadata can have a million partitions, and only its topics are denied.
+  // Skip the partitions of a Metadata response. There can be a million, and only topics can be denied.
   const maxDepth = exchange.api.key === MetadataApi.key ? 2 : Number.POSITIVE_INFINITY
   let names: ReadonlyMap<unknown, string> | undefined
   const topicName = (id: unknown): string | undefined => (names ??= topicNames(exchange.request)).get(id)
@@ -101,7 +102,10 @@ export function markDenials(exchange: Exchange): void {
   visit(exchange.response as Fields)
 }
 
-/** The denial for a code that `markDenials` has not seen; null for other codes. */
+/**
+ * Returns a generic denial for an authorization error that `markDenials` did not annotate, or null for other error
+ * codes.
+ */
 export function unknownDenial(code: number): Denial | null {
   const resourceType = TYPES.get(code)
   return resourceType === undefined ? null : { principal: null, resourceType, resourceNames: [], operation: 'describe' }
@@ -114,7 +118,7 @@ function operation(apiKey: number, type: ResourceType, part: Fields): Denial['op
   return (typeof operations === 'string' ? operations : operations?.[type]) ?? 'describe'
 }
 
-/** The name in the first of these parts that has one. */
+/** Returns the first resource name found in these message parts. */
 function resourceName(
   type: ResourceType,
   parts: readonly Fields[],
@@ -134,7 +138,7 @@ function findName(part: Fields, type: keyof typeof NAME_FIELDS): string | undefi
     .find((name): name is string => typeof name === 'string' && name !== '')
 }
 
-/** By id. The client builds requests with both, whichever the version sends. */
+/** Maps a request's topic IDs to names. The client fills in both, even if the version sends only one. */
 function topicNames(request: unknown): ReadonlyMap<unknown, string> {
   const names = new Map<unknown, string>()
   const visit = (part: Fields): void => {

@@ -3,7 +3,7 @@ import { type ClientTimer, type ClientWorld, afterPendingIo } from '../world.ts'
 /** How one request is sent to several candidates. */
 export interface HedgedRequest<C, R> {
   readonly world: ClientWorld
-  /** `isOver` indicates that the response is no longer needed. */
+  /** Sends the request to one candidate. `isOver` returns true once the response is no longer needed. */
   readonly send: (candidate: C, isOver: () => boolean) => Promise<R>
   /** How long the current candidate has before the next one is tried in parallel. */
   readonly headStartMs: () => number
@@ -16,8 +16,9 @@ export interface HedgedRequest<C, R> {
 }
 
 /**
- * Hedged request: tries one candidate after another, and resolves with the first response. The next one is tried when one fails or is slow. A slow one is not cancelled, so an
- * unresponsive candidate costs only its head start, and a busy one can still respond. There must be at least one.
+ * Sends a hedged request, and resolves with the first response. The next candidate is tried when the current one fails
+ * or is slow. Slow attempts are not cancelled, so a dead candidate costs only its head start and a busy one can still
+ * respond. `candidates` must not be empty.
  */
 export async function firstResponse<C, R>(candidates: readonly C[], search: HedgedRequest<C, R>): Promise<R> {
   const { promise, resolve, reject } = Promise.withResolvers<R>()

@@ -25,7 +25,10 @@ export class FrameAssembler {
     return this.body === null ? this.shared : this.body.subarray(this.bodyBytes)
   }
 
-  /** `chunk` may change afterwards. Throws `ProtocolError` for an invalid length, and propagates errors of `deliver`. */
+  /**
+   * Consumes a chunk, which the caller may reuse afterwards. Throws `ProtocolError` for an invalid length, and
+   * propagates errors from `deliver`.
+   */
   push(chunk: Buffer): void {
     let at = 0
     while (at < chunk.length) at = this.body === null ? this.takeHead(chunk, at) : this.takeBody(chunk, at, this.body)

@@ -1,11 +1,14 @@
-/** Finds names that are no longer in use. A client may run for years while topics and groups are created and deleted. */
+/**
+ * Finds topic and group names that are no longer in use, so that the caches of a long-running client do not grow
+ * without bound.
+ */
 export class IdleNames {
   private readonly idleMs: number
   private readonly forget: (name: string) => void
   private readonly usedAt = new Map<string, number>()
   private sweptAt = Number.NEGATIVE_INFINITY
 
-  /** `forget` is called for a name that was not used for `idleMs`, when another one is used. */
+  /** `forget` is called for each name that has been unused for `idleMs`. The check runs when another name is used. */
   constructor(idleMs: number, forget: (name: string) => void) {
     this.idleMs = idleMs
     this.forget = forget

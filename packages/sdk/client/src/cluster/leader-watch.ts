@@ -52,7 +52,10 @@ export interface LeaderRequest {
   readonly holdsMs?: number
 }
 
-/** `unlessMoved` for a leader. Once the response is overdue, the client refreshes the partition leaders. Rejects as `Cluster.broker` does. */
+/**
+ * Sends a request to a partition leader through `unlessMoved`, refreshing the leaders once the response is overdue.
+ * Rejects as `Cluster.broker` does.
+ */
 export async function sendToLeader<R>(
   cluster: Cluster,
   { pool, leader, partitions, holdsMs = 0 }: LeaderRequest,
@@ -61,7 +64,8 @@ export async function sendToLeader<R>(
   const address = cluster.addressOf(leader)
   const dueAt = cluster.world.now() + holdsMs
   const isElsewhere = ({ topic, partition, fromFollower }: LeaderRequest['partitions'][number]): boolean => {
-    // Nothing replaces a silent follower in the metadata, but the leader has the same records.
+    // Give up on an unresponsive follower after a timeout. The metadata will show no replacement, but the leader has
+    // the same records.
     if (fromFollower) return cluster.world.now() > dueAt + PROMPT_MS
     const present = cluster.leader(topic, partition)
     return present >= 0 && formatAddress(cluster.addressOf(present)) !== formatAddress(address)

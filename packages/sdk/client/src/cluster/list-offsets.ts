@@ -57,18 +57,18 @@ export interface FoundOffset {
   readonly timestamp: number
 }
 
-/** The offsets of a partition that are read. */
+/** The range of offsets to read in a partition. */
 export interface ReadingRange {
   readonly start: number
-  /** The offset after the last one; `Infinity` if reading does not stop. */
+  /** The exclusive end offset, or `Infinity` to keep reading. */
   readonly end: number
 }
 
 export interface OffsetOptions {
   readonly pool: ConnectionPool
-  /** Whether the end is the last stable offset. */
+  /** Whether LATEST means the last stable offset. */
   readonly committedOnly: boolean
-  /** Whether the end is that of the leader's log, which may be above the high watermark. */
+  /** Whether LATEST means the leader's log end offset, which may be above the high watermark. */
   readonly isLogEnd?: boolean
   readonly signal: AbortSignal
   /** How long retriable errors are retried. Default: the client's retry timeout. */
@@ -126,14 +126,17 @@ export async function startOffsets(
   await lookUp(requested)
   const late = requested.filter((query) => !found.has(query))
   await lookUp(late, LATEST)
-  // A record that was written between the two responses is before that end.
+  // Search by timestamp again, or a record written between the two lookups would be skipped.
   await lookUp(late)
   return starts.map(
     ({ from }, at) => found.get(queries[at] as OffsetQuery) ?? (from as { offset?: number }).offset ?? -1,
   )
 }
 
-/** Finds the start offsets of partitions and, with `untilEnd`, the stop offsets: their current end. Returns both in the order of `starts`. */
+/**
+ * Finds the range to read in each partition, in the order of `starts`. With `untilEnd`, a range stops at the
+ * partition's current end.
+ */
 export async function readingRanges(
   cluster: Cluster,
   starts: readonly { readonly topic: string; readonly partition: number; readonly from: StartPosition }[],
@@ -209,7 +212,7 @@ interface PendingQuery {
   readonly found: Map<OffsetQuery, FoundOffset>
 }
 
-/** Resolves with the error of the first failed partition, or null. */
+/** Sends one ListOffsets request. Resolves with the error of the first failed partition, or null. */
 async function sendListOffsets(
   cluster: Cluster,
   leader: number,

@@ -24,7 +24,7 @@ export interface TopicMetadata {
   /** Changes when the topic is deleted and recreated. */
   readonly topicId: string
   readonly internal: boolean
-  /** By partition number. */
+  /** The partitions, indexed by partition number. */
   readonly partitions: readonly PartitionMetadata[]
   /** When the metadata was received, in milliseconds of `performance.now()`. */
   readonly fetchedAt: number
@@ -34,32 +34,37 @@ export type MetadataTopic = MetadataResponse['topics'][number]
 
 /** A new topic propagates to all brokers within this time. */
 const OLD_METADATA_MS = 2_000
-/** How many ids are kept per name. A broker's metadata is never this many deletions behind. */
+/** How many past topic IDs are remembered per name. A broker's metadata is never this many deletions behind. */
 const MAX_IDS = 10
-/** If the brokers report only a former id or older leaders for this long, the cached metadata is wrong, or the cluster was restored from a backup. */
+/**
+ * If brokers report only a former topic ID or older leaders for this long, the client believes them. Either its cache
+ * is wrong, or the cluster was restored from a backup.
+ */
 const ONLY_OLDER_MS = 60_000
-/** A topic whose metadata was not requested for a day is not in use. */
+/** A topic counts as unused if its metadata has not been requested for this long (a day). */
 const IDLE_MS = 86_400_000
-/** An undelete raises the leader epochs of a topic by about twice this much. */
+/** A leader epoch jump larger than this indicates an undelete, which raises epochs by about twice as much. */
 const UNDELETED_EPOCHS = 500
 const STEP_PARTITIONS = 10_000
 
 /**
- * The topic metadata cache. Changes reach each broker at a different time, so a response may be staler than the previous one: it must revert
- * neither a leader change nor the recreation of a topic.
+ * The topic metadata cache. Brokers learn of changes at different times, so a response may be older than the previous
+ * one. The cache keeps such a response from undoing a leader change or a topic's recreation.
  */
 export class MetadataCache {
   private readonly world: Pick<ClientWorld, 'now'>
   private readonly topics = new Map<string, TopicMetadata>()
-  /** For topics in use that the brokers do not know: since when, in milliseconds of the client's clock. */
+  /** When each topic in use was first reported missing, in milliseconds on the client's clock. */
   private readonly missing = new Map<string, number>()
-  /** The ids that each topic name has had, the current one last, with the highest leader epoch of partition 0. */
+  /**
+   * The IDs that each topic name has had, oldest first. Each comes with the highest leader epoch seen for partition 0.
+   */
   private readonly ids = new Map<string, readonly { readonly topicId: string; readonly leaderEpoch: number }[]>()
-  /** The broker that last reported the id for a topic name, or that the topic does not exist. */
+  /** For each topic name, the broker that last reported its ID or its absence. */
   private readonly sources = new Map<string, number>()
-  /** Topics whose last responses had a former id: since when. */
+  /** For each topic, when brokers began to report a former topic ID. */
   private readonly formerSince = new Map<string, number>()
-  /** Topics whose last responses had older leaders or fewer partitions than were cached: since when. */
+  /** For each topic, when brokers began to report older leaders or fewer partitions than the cache has. */
   private readonly olderSince = new Map<string, number>()
   private readonly idle = new IdleNames(IDLE_MS, (name) => {
     for (const byName of [this.topics, this.missing, this.ids, this.sources, this.formerSince, this.olderSince])
@@ -142,11 +147,12 @@ export class MetadataCache {
     return true
   }
 
-  /** Returns false if the response is about a previous incarnation of the topic. */
+  /** Stores a topic's fresh metadata. Returns false if it describes a previous incarnation of the topic. */
   private update(name: string, fresh: TopicMetadata): boolean {
     const ids = this.ids.get(name) ?? []
     const present = ids.at(-1)?.topicId ?? ZERO_UUID
-    // A cluster that is being upgraded gives its topics ids, and its old brokers omit them.
+    // Keep the known ID if the response has none. During an upgrade that introduces topic IDs, the old brokers omit
+    // them.
     const topicId = fresh.topicId === ZERO_UUID ? present : fresh.topicId
     const known = this.topics.get(name)
     const seen = ids.find((one) => one.topicId === topicId)?.leaderEpoch
@@ -170,13 +176,13 @@ export class MetadataCache {
     return true
   }
 
-  /** Called for each response that appears to be older than the cached metadata. */
+  /** Returns how long a topic's responses have looked older than the cache. The first call starts the clock. */
   private elapsedMs(starts: Map<string, number>, name: string): number {
     const since = getOrInsert(starts, name, () => this.world.now())
     return this.world.now() - since
   }
 
-  /** The newer metadata of each partition. */
+  /** Merges cached and fresh metadata, taking the newer version of each partition. */
   private newest(known: TopicMetadata, fresh: TopicMetadata): readonly PartitionMetadata[] {
     const { name } = fresh
     const newest = Array.from({ length: Math.max(known.partitions.length, fresh.partitions.length) }, (_, at) =>
@@ -186,7 +192,7 @@ export class MetadataCache {
       this.olderSince.delete(name)
       return newest
     }
-    // Without ids a recreated topic looks like stale metadata, except that it persists.
+    // Without topic IDs, a recreated topic looks like stale metadata that never goes away, so accept it sooner.
     const limitMs = fresh.topicId === ZERO_UUID ? OLD_METADATA_MS : ONLY_OLDER_MS
     if (this.elapsedMs(this.olderSince, name) < limitMs) return newest
     this.olderSince.delete(name)
@@ -202,13 +208,16 @@ export class MetadataCache {
   }
 }
 
-/** At least one of the two exists: partitions are never removed from a topic. */
+/**
+ * Returns the newer of two versions of a partition. At least one must exist, since partitions are never removed from a
+ * topic.
+ */
 function newer(known: PartitionMetadata | undefined, fresh: PartitionMetadata | undefined): PartitionMetadata {
   if (known === undefined || fresh === undefined) return (fresh ?? known) as PartitionMetadata
   return fresh.leaderEpoch >= 0 && known.leaderEpoch > fresh.leaderEpoch ? known : fresh
 }
 
-/** The metadata of the topics without an error. Yields between topics, whenever it has worked for some milliseconds. */
+/** Converts the metadata of all topics that have no error. Yields between topics every few milliseconds. */
 export function* listedTopics(topics: readonly MetadataTopic[], fetchedAt: number): Generator<void, TopicMetadata[]> {
   const listed: TopicMetadata[] = []
   let partitions = 0

@@ -3,13 +3,13 @@ import { sleep } from '../world.ts'
 import type { Cluster } from './cluster.ts'
 import type { TopicErrors } from './metadata-requests.ts'
 
-/** By topic name. */
+/** Authorization errors, by topic name. */
 export type Denials = ReadonlyMap<string, AuthorizationError>
 
 /**
- * Refreshes the metadata of topics after errors. There is one request at a time, for all topics
- * that were requested meanwhile. Errors are ignored, because the caller retries, except denials: without
- * metadata it would never find a new leader.
+ * Refreshes topic metadata after errors, with one request at a time for all pending topics. Failures are ignored
+ * because the caller retries. Authorization errors are reported, since without metadata the caller would never find the
+ * new leader.
  */
 export class MetadataRefresher {
   private readonly cluster: Cluster
@@ -17,7 +17,7 @@ export class MetadataRefresher {
   private readonly wanted = new Set<string>()
   private running = false
 
-  /** `done` is called after each request, also if it failed. */
+  /** `done` is called after each request, even if it failed. */
   constructor(cluster: Cluster, done: (denials: Denials) => void) {
     this.cluster = cluster
     this.done = done
@@ -43,7 +43,7 @@ export class MetadataRefresher {
   }
 }
 
-/** The errors of those of these topics that the client is not authorized to describe. */
+/** Returns the authorization errors for these topics. */
 export function denialsAmong(names: readonly string[], errors: TopicErrors | null): Denials {
   return new Map(
     names.flatMap((name) => {

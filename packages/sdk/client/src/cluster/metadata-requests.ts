@@ -8,10 +8,10 @@ import type { ConnectionPool } from './connection-pool.ts'
 import { PROMPT_MS } from './connection.ts'
 import type { MetadataCache, MetadataTopic } from './metadata-cache.ts'
 
-/** By topic name. */
+/** Metadata errors, by topic name. */
 export type TopicErrors = ReadonlyMap<string, KafkaError>
 
-/** What the requests share with their cluster. */
+/** The parts of `Cluster` that metadata requests need. */
 export interface MetadataDeps {
   readonly options: { readonly world: ClientWorld; readonly metadataMaxAgeMs: number }
   readonly pool: ConnectionPool
@@ -23,7 +23,7 @@ export interface MetadataDeps {
 
 type Metadata = Reply<MetadataResponse>
 
-/** The subject of lookups without topics. No topic has this name. */
+/** The lookup subject for requests that fetch only the broker list. It cannot collide with a topic name. */
 const BROKERS = ''
 
 /** Sends Metadata requests, and decides which responses the client trusts. */
@@ -31,7 +31,7 @@ export class MetadataRequests {
   controllerId = -1
   private readonly deps: MetadataDeps
   private clusterId: string | null = null
-  /** Set once a broker has responded. */
+  /** The timer of the periodic refresh. It is set once a broker has responded. */
   private refreshTimer: ClientTimer | null = null
 
   constructor(deps: MetadataDeps) {
@@ -43,7 +43,7 @@ export class MetadataRequests {
     const { brokers, topics } = this.deps
     const request = this.request(names, { creates })
     let reply = await brokers.lookUp(names.length > 0 ? names : [BROKERS], request, { orBootstrap: true })
-    // A bootstrap address may belong to another cluster by now. The client follows it only when its own is gone.
+    // A bootstrap address may now belong to another cluster. Switch to that cluster only if no known broker responds.
     const other = reply
     if (other.response.clusterId !== this.clusterId && brokers.known.length > 0)
       reply = await brokers.sendInOrder(brokers.known, request).catch(() => other)
@@ -73,15 +73,16 @@ export class MetadataRequests {
   }
 
   /**
-   * Has a second broker confirm that topics were deleted or recreated, preferably the one that was contradicted. Without its response nothing changes,
-   * because consumers discard their positions in a recreated topic.
+   * Asks a second broker to confirm that topics were deleted or recreated, preferring the broker that reported the old
+   * state. Without confirmation nothing changes, because consumers discard their positions in a recreated topic.
    */
   private async confirmChanges(names: readonly string[], others: MetadataResponse['brokers']): Promise<TopicErrors> {
     const { options, brokers, topics, signal } = this.deps
     const { world } = options
     const sources = new Set(names.map((name) => topics.sourceOf(name)))
     const judges = others.toSorted((a, b) => Number(sources.has(b.nodeId)) - Number(sources.has(a.nodeId)))
-    // Other topics of the request wait meanwhile. A slow broker is queried again on its next turn.
+    // Keep the deadline short, because the request's other topics are waiting. A slow broker is queried again on its
+    // next turn.
     const limit = { world, signal, deadline: world.now() + PROMPT_MS, problem: 'no second broker responded' }
     const reply = await withDeadline(brokers.sendInOrder(judges, this.request(names)), limit).catch(() => null)
     if (reply === null) {
@@ -92,7 +93,7 @@ export class MetadataRequests {
     return this.applyTopics(reply.response.topics, respondingBroker(reply))
   }
 
-  /** Throws if the whole response is unusable. */
+  /** Applies a response's broker list. Throws if the whole response is unusable. */
   private applyBrokers({ response }: Metadata): void {
     const { brokers, topics } = this.deps
     // The known brokers belong to another cluster now, so the client rebootstraps (KIP-1102).
@@ -114,7 +115,10 @@ export class MetadataRequests {
     return errors
   }
 
-  /** Refreshes the broker list periodically, even while idle: otherwise all known brokers might be replaced meanwhile. */
+  /**
+   * Refreshes the broker list periodically, even while idle. Otherwise all known brokers could be replaced without the
+   * client noticing.
+   */
   private scheduleRefresh(): void {
     const { options, signal } = this.deps
     this.refreshTimer?.cancel()
@@ -123,7 +127,7 @@ export class MetadataRequests {
     this.refreshTimer = options.world.after(options.metadataMaxAgeMs, refresh).unref()
   }
 
-  /** `names` null requests all topics. */
+  /** Builds a Metadata request for these topics, or for all topics if `names` is null. */
   private request(names: readonly string[] | null, { creates = false } = {}): AnyRequest<MetadataResponse> {
     const request = {
       topics: names?.map((name) => ({ name, topicId: ZERO_UUID })) ?? null,

@@ -14,14 +14,20 @@ interface Renewal {
   readonly changed: Set<string>
   /** The partitions whose offsets the renewal is committing. */
   readonly claimed: Set<string>
-  /** Resolves with false if the request got no response, and with true if it can no longer take effect. */
+  /**
+   * Resolves with true once the renewal's commit request can no longer take effect, or with false if it got no
+   * response.
+   */
   readonly answered: Promise<boolean>
 }
 
 interface RenewalControls {
   /** Returns whether the renewal may commit the partition. If so, transactions of that partition wait for it. */
   readonly claim: (partition: TopicPartition) => boolean
-  /** Makes those transactions fail until the renewal ends. If they waited, their partitions could not be revoked. */
+  /**
+   * Reports that the renewal got no response. Transactions on its partitions then fail until it ends, because waiting
+   * would block the partitions' revocation.
+   */
   readonly unanswered: () => void
 }
 
@@ -67,7 +73,9 @@ export class OffsetWrites {
     }
   }
 
-  /** Calls `renew`, which reads stable offsets, and may commit those again for which `claim` then returns true. */
+  /**
+   * Runs an offset renewal. `renew` reads the stable offsets, and may recommit each one for which `claim` returns true.
+   */
   async renewing(group: string, renew: (controls: RenewalControls) => Promise<void>): Promise<void> {
     const { promise: answered, resolve } = Promise.withResolvers<boolean>()
     const inFlight = [...this.transactional].flatMap((write) => (write.group === group ? write.partitions : []))

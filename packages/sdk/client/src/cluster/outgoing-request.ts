@@ -15,7 +15,7 @@ export interface InFlightRequest {
 /** A request that is ready to be sent. */
 export interface OutgoingRequest {
   readonly parts: readonly Uint8Array[]
-  /** Null if the broker sends no response. */
+  /** The entry that awaits the response, or null if the broker sends none. */
   readonly waiting: InFlightRequest | null
   /** Called when the operating system has the bytes. */
   readonly written?: (error?: Error | null) => void

@@ -2,14 +2,20 @@ import { type Api, decodeResponse, decodeResponseInSteps, MetadataApi } from '@m
 import { ProtocolError } from '../errors.ts'
 import { type ClientWorld, inTurns } from '../world.ts'
 
-/** About 6,000 partitions, which take some milliseconds. */
+/** The bytes decoded per step: about 6,000 partitions, or a few milliseconds of work. */
 const STEP_BYTES = 256 * 1024
 
-/** Decodes the responses of a connection. The metadata of a large cluster takes many turns of the event loop, so that the application goes on. */
+/**
+ * Decodes the responses of a connection. Large Metadata responses are decoded over several event loop turns, so that
+ * they do not block the application.
+ */
 export class ResponseDecoder {
   private readonly world: Pick<ClientWorld, 'afterReading'>
   private readonly failed: (error: Error) => void
-  /** Later responses wait for this one, because the client relies on the order of one broker's metadata. */
+  /**
+   * The last response that is still being decoded. Later ones wait for it, because the client relies on seeing a
+   * broker's metadata in order.
+   */
   private last: Promise<unknown> | null = null
 
   /** `failed` is called if a response turns out to be invalid in a later turn. */

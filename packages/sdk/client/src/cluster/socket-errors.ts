@@ -10,7 +10,7 @@ export function socketError(
   const explained = explainTlsError(error, sides)
   if (explained !== null) return explained
   if (/before secure TLS/.test(error.message)) return closedEarly(broker)
-  // Node writes `::1:9092`, which is not a valid address.
+  // Put brackets around IPv6 hosts, because Node writes `::1:9092`, which is not a valid address.
   const message = error.message.replace(/(?<= )([\da-f:]*:[\da-f:.]*:[\da-f.]*):(\d+)/i, '[$1]:$2')
   const reason = message === '' ? (error.code ?? 'unknown error') : message
   const failure = new ConnectionError(
@@ -19,7 +19,10 @@ export function socketError(
   return Object.defineProperty(failure, 'systemCode', { value: error.code })
 }
 
-/** Records which connection an error has ended. Not enumerable, so that errors compare and print as they do without it. */
+/**
+ * Tags an error with the connection that it ended. The property is not enumerable, so it does not affect how errors
+ * compare or print.
+ */
 export function withOrigin(error: Error, connection: NonNullable<ConnectionError['connection']>): Error {
   if (!(error instanceof ConnectionError || error instanceof TimeoutError)) return error
   return Object.defineProperty(error, 'connection', { value: connection, configurable: true })

@@ -8,13 +8,13 @@ import { type MemoryBudget, type Position, RecordQueue } from './queue.ts'
 /** The placeholder for an unknown committed offset. It equals no real offset, so the next commit is always sent. */
 export const UNKNOWN_OFFSET = -2
 
-/** The topic was deleted, or a broker does not know it yet. */
+/** The errors that mean that a topic was deleted, or that a broker does not know it yet. */
 export const UNKNOWN_TOPIC_ERRORS: ReadonlySet<number> = new Set([
   ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
   ErrorCode.UNKNOWN_TOPIC_ID,
 ])
 
-/** What a cursor reads. */
+/** The part of a partition's log that a cursor reads. */
 export interface FetchRange {
   /** `ZERO_UUID` while the topic has no id. */
   readonly topicId: string
@@ -23,7 +23,7 @@ export interface FetchRange {
   readonly unresolvedStart: StartPosition | 'committed' | null
   /** Reading stops before this offset. */
   readonly end: number
-  /** Reading also stops at the end offset that the log had at the start. */
+  /** Whether reading also stops at the log end offset as of the start of the read. */
   readonly untilEnd: boolean
 }
 
@@ -36,34 +36,37 @@ export const WHOLE_LOG: Omit<FetchRange, 'topicId'> = {
 }
 
 /**
- * The state of reading one partition of one topic from a given position. To seek, its owner replaces it. Late responses and handlers then change only
- * the old cursor, which is no longer read. Times are milliseconds of the client's clock.
+ * The state of reading one partition from a given position. A seek replaces the cursor, so late responses and handlers
+ * can only change the old cursor, which is no longer used. Times are in milliseconds on the client's clock.
  */
 export class Cursor {
   readonly owner: OwnedPartition
   readonly range: FetchRange
   readonly queue: RecordQueue
-  /** Changes only from `ZERO_UUID` to the first id of the topic. */
+  /** The topic ID. It changes only when a topic without an ID (`ZERO_UUID`) is given its first one. */
   topicId: string
   /** The end of the readable records according to the last response; -1 before the first. */
   logEnd = -1
   logEndAt = Number.NEGATIVE_INFINITY
   highWatermark = -1
-  /** A request for it is in flight. */
+  /** Whether a request for this cursor is in flight. */
   inFlight = false
-  /** A format is loading what the next records need. */
+  /** Whether a key or value format is loading data, such as a schema, to decode the next records. */
   isLoading = false
   /** A batch handler has failed, and its records wait for their next attempt. */
   awaitsRetry = false
-  /** The end of the backoff. */
+  /** The time at which the retry backoff ends. */
   notBefore = 0
   failures = 0
   failingSince: number | null = null
-  /** Since when every failure has said that the topic does not exist. */
+  /** The start time of the current run of unknown-topic errors. */
   private unknownSince: number | null = null
-  /** The last failure was a storage error. A broker sends empty responses while it retries its remote storage, so these do not end it. */
+  /**
+   * Whether the last failure was a storage error. Empty responses do not clear the flag, because a broker also sends
+   * them while it retries its remote storage.
+   */
   isUnreadable = false
-  /** The leader at the last attempt. */
+  /** The partition's leader at the time of the last fetch attempt. */
   lastLeader = -1
 
   constructor(owner: OwnedPartition, range: FetchRange, budget: MemoryBudget) {
@@ -81,7 +84,10 @@ export class Cursor {
     return this.owner.partition
   }
 
-  /** Whether this log is known to have reached the fetch position. An offset that was only given to the consumer may belong to any log. */
+  /**
+   * Whether the fetch position is known to have existed in this log. An offset that was supplied to the consumer,
+   * rather than read by it, may come from a different log.
+   */
   get wasInLog(): boolean {
     const { offset } = this.queue.fetched
     return offset > this.range.start.offset || offset <= this.logEnd
@@ -104,7 +110,10 @@ export class Cursor {
     return this.owner.cursor === this && this.owner.isHeld
   }
 
-  /** Returns for how long fetches have failed, and for how long the topic has been unknown; null after any other error. */
+  /**
+   * Records a failed fetch. Returns how long fetches have been failing, and how long the topic has been unknown (null
+   * unless this is an unknown-topic error).
+   */
   recordFailure(error: Error, nowMs: number): { readonly failingMs: number; readonly unknownTopicMs: number | null } {
     const code = error instanceof KafkaError ? error.code : ErrorCode.NONE
     this.failingSince ??= nowMs
@@ -121,27 +130,33 @@ export class OwnedPartition implements TopicPartition {
   readonly topic: string
   readonly partition: number
   cursor: Cursor
-  /** While `draining`, only records that later ones have overtaken are dispatched. The last two states are final. */
+  /**
+   * In state `draining`, a record is dispatched only if a later record has overtaken it. `released` and `lost` are
+   * final states.
+   */
   state: 'reading' | 'draining' | 'stopped' | 'released' | 'lost' = 'reading'
   isPaused = false
-  /** The last `seek`, while it looks up its offset. */
+  /** The most recent `seek`, while its offset lookup is in progress. */
   seeking: Promise<unknown> | null = null
-  /** Nothing is dispatched until the group has committed its start offset. */
+  /** If set, no records are dispatched until the partition's start offset is committed. */
   mustCommitStart = false
-  /** Nothing is dispatched while handler calls of a lost ownership are given time to end. */
+  /** If set, no records are dispatched, so that handler calls from before the partition was lost can finish. */
   awaitsAbortedCalls = false
   /** Tasks that the application is handling, including those of earlier cursors, and their keys. */
   running = 0
   readonly runningKeys = new Set<string>()
-  /** Increases when the partition is served, so that other partitions come first. */
+  /** The partition's position in the fetch order. Receiving records moves it to the back. */
   turn = 0
   /** The group's committed offset; -1 for none. */
   committed = UNKNOWN_OFFSET
-  /** The first known position of a group's partition. */
+  /** The first known position after the group assigned the partition. */
   startOffset: number | null = null
-  /** Offsets below this belong to an earlier ownership: other members have consumed past them. */
+  /** Offsets below this one date from an earlier assignment, and other members have consumed past them. */
   lowest = 0
-  /** How far earlier ownerships had come when they were lost. The cluster may have been restored to an earlier point since. */
+  /**
+   * The offset that this consumer had reached when it previously lost the partition. It can be ahead of the current
+   * position if the cluster has since been restored from a backup.
+   */
   lostAt = 0
   epochs = new LeaderEpochs()
   /** The first offset dispatched since the last transaction; null if there is none. */
@@ -166,7 +181,7 @@ export class OwnedPartition implements TopicPartition {
     return this.state !== 'released' && this.state !== 'lost'
   }
 
-  /** The highest position of its cursors, including the records in progress. */
+  /** The highest position that any of the partition's cursors has reached, including records in progress. */
   get reached(): number {
     return Math.max(this.reachedEarlier, this.cursor.queue.reached)
   }
@@ -201,7 +216,7 @@ export class OwnedPartition implements TopicPartition {
     this.state = state
     this.cursor.queue.discard()
     if (state === 'released') return
-    // A commit of the in-progress records must fail.
+    // Forget the committed offset, so that a commit of the in-progress records fails instead of being skipped.
     if (this.running > 0) this.committed = UNKNOWN_OFFSET
     this.lossController.abort()
   }

@@ -11,7 +11,7 @@ export class Entry {
   /** The offset after the records. */
   next: number
   bytes = 0
-  /** The memory of the entry's own objects, which counts once it has had to wait. */
+  /** The memory used by the entry's own objects. It is charged only once the entry has had to wait. */
   overhead = 0
   isDone = false
   isRunning = false
@@ -33,7 +33,10 @@ export class Entry {
   }
 }
 
-/** The unfinished entries of a partition in offset order. Finished ones leave from any position, and hold no memory. */
+/**
+ * A partition's unfinished entries in offset order. A finished entry is unlinked wherever it is in the list, which
+ * frees its memory.
+ */
 export class EntryList {
   oldest: Entry | null = null
   newest: Entry | null = null
@@ -59,11 +62,14 @@ export class EntryList {
   }
 }
 
-/** For each key with an unfinished entry, the later entries that wait for it. Lists are linked because they get long. */
+/**
+ * A queue per key of the entries that wait for an unfinished entry with that key. The queues are linked lists because
+ * they can grow long.
+ */
 export class KeyQueues {
   private readonly queues = new Map<string, { first: Entry | null; last: Entry | null }>()
 
-  /** Returns whether the entry has to wait. It also waits if its key is among the running ones. */
+  /** Adds an entry, and returns whether it must wait for an earlier entry or a running call with its key. */
   add(entry: Entry, key: string, running: ReadonlySet<string>): boolean {
     const queue = this.queues.get(key)
     if (queue === undefined) {
@@ -90,7 +96,7 @@ export class KeyQueues {
     return entry
   }
 
-  /** Removes the entries that a seek has discarded, which are the last of their keys. */
+  /** Removes the entries that a seek has discarded. They are always at the tail of their key's queue. */
   prune(remaining: EntryList): void {
     const newestOfKey = new Map<string | null, Entry>()
     for (let entry = remaining.oldest; entry !== null; entry = entry.newer) newestOfKey.set(entry.key, entry)

@@ -1,20 +1,20 @@
-/** No member is further ahead or behind than this, which limits how long one has to wait for another. */
+/** The cap on how far a member's used time can lead or lag, which bounds how long a member waits. */
 const MAX_LEAD_MS = 1_000
-/** A member that was idle may use this much time before those that were busy. */
+/** The head start, in handler time, that an idle member has over members that have been busy. */
 const IDLE_CREDIT_MS = 20
-/** A call that takes longer than this and than all recent ones of its member has stalled. */
+/** A call counts as stalled if it takes longer than both this and every recent call of the same member. */
 const MIN_STALL_MS = 100
 const PEAK_DECAY = 0.99
 
-/** What a topic or partition has used of the handlers. Only its `FairQueue` changes the figures. */
+/** The handler usage of one topic or partition. Only its `FairQueue` updates the fields. */
 export class Member<T> {
   value: T
   isQueued = false
   running = 0
   usedMs = 0
-  /** The duration of its longest recent call. It decays with each further call. */
+  /** The duration of the member's longest recent call. The value decays with each further call. */
   peakMs = 0
-  /** The number of its complete batches since its turn last ended. */
+  /** How many batches in the member's current turn took all buffered records of their partition. */
   completeBatches = 0
 
   constructor(value: T) {
@@ -28,9 +28,9 @@ export class Member<T> {
  */
 export class FairQueue<T> {
   private readonly order: Member<T>[] = []
-  /** The highest used time at which a call has started. */
+  /** The queue's virtual time: the highest `usedMs` that a member had when it started a call. */
   private servedMs = 0
-  /** The only member that may be out of order. It moves when the order is needed, not after each of its calls. */
+  /** The only member that may be out of order. It is re-sorted lazily, rather than after each call. */
   private changed: Member<T> | null = null
 
   get size(): number {
@@ -62,7 +62,10 @@ export class FairQueue<T> {
     this.servedMs = Math.max(this.servedMs, member.usedMs)
   }
 
-  /** A single stall counts only in part, or the member would wait as long again. */
+  /**
+   * Charges a finished call to its member. An isolated stall is charged only in part, because the member would
+   * otherwise wait just as long for its next turn.
+   */
   end(member: Member<T>, durationMs: number): void {
     this.reorderExcept(member)
     member.running--
@@ -73,7 +76,10 @@ export class FairQueue<T> {
     member.usedMs = Math.min(usedMs, this.servedMs + MAX_LEAD_MS)
   }
 
-  /** Counts a batch that took all records of its partition. After `perTurn` of them, the member gives up its credit. */
+  /**
+   * Counts a batch that took all buffered records of its partition. After `perTurn` such batches, the member loses its
+   * remaining time credit.
+   */
   countCompleteBatch(member: Member<T>, perTurn: number): void {
     if (++member.completeBatches < perTurn) return
     this.reorderExcept(member)
@@ -81,7 +87,7 @@ export class FairQueue<T> {
     for (const { usedMs } of this.order) member.usedMs = Math.max(member.usedMs, usedMs)
   }
 
-  /** Restores the order of all members but `next`, whose figures the caller may then change. */
+  /** Restores the sort order of all members except `next`, whose counters the caller may then change. */
   private reorderExcept(next: Member<T> | null): void {
     const member = this.changed
     this.changed = next
@@ -90,7 +96,7 @@ export class FairQueue<T> {
     this.insert(member)
   }
 
-  /** Puts a member behind all that it does not precede. The search is binary, because it runs for each record. */
+  /** Inserts a member in sort order, after its equals. Uses binary search because it runs for every record. */
   private insert(member: Member<T>): void {
     const { order } = this
     let low = 0

@@ -21,18 +21,21 @@ interface FetchLoopDeps {
   readonly signal: AbortSignal
   /** Closes the consumer. */
   readonly fail: (error: unknown) => void
-  /** Null without a group. */
+  /** The hooks of the consumer group, or null for a consumer without a group. */
   readonly group: {
     /** Null while the session is known to be valid, otherwise a promise that resolves when it is confirmed. */
     awaitConfirmation(wallMs: number): Promise<void> | null
-    /** The topic was recreated, and the owner has a cursor for the new one. */
+    /** Called when a topic was recreated, once `owner` has a cursor for the new topic. */
     recreated(owner: OwnedPartition): void
   } | null
 }
 
 /** Records are dispatched for this long before yielding to the event loop, for heartbeats, commits and fetches. */
 const SLICE_MS = 20
-/** Fetch planning visits every partition, so handled records trigger it only after a delay of 1 ms per this many partitions. */
+/**
+ * Fetch planning visits every partition, so it is throttled. After records are handled, planning is delayed by 1 ms for
+ * every `PLANNED_PER_MS` partitions.
+ */
 const PLANNED_PER_MS = 100
 
 /** Moves a consumer's records from the brokers to the application: supplies the scheduler with a clock, and executes its decisions. */
@@ -49,7 +52,7 @@ export class FetchLoop {
   private hasDecoded = false
   private listeners: (() => void)[] = []
   private timer: ClientTimer | null = null
-  /** The next turn of the event loop, and whether the scheduler and the application must check again then. */
+  /** The timer for the next event loop turn, and whether to plan fetches and wake the application then. */
   private turn: { readonly timer: ClientTimer; readonly sinceMs: number; plans: boolean; notifies: boolean } | null =
     null
   private confirmation: Promise<void> | null = null
@@ -83,7 +86,10 @@ export class FetchLoop {
     return this.owners.get(partitionKey(topicPartition))
   }
 
-  /** Throws `KafkaError` unless the consumer owns the partition. One that is being revoked is accepted, because a handler cannot know of that. */
+  /**
+   * Returns an owned partition, or throws `KafkaError`. A partition that is being revoked still counts as owned,
+   * because a handler cannot know about the revocation.
+   */
   assigned(topicPartition: TopicPartition): OwnedPartition {
     const owner = this.find(topicPartition)
     if (owner !== undefined) return owner
@@ -144,7 +150,7 @@ export class FetchLoop {
     this.changed()
   }
 
-  /** Starts the next task. After null, `nextChange` signals when there may be one. */
+  /** Starts the next task, or returns null if none is ready. Await `nextChange` before trying again. */
   take(): Task | null {
     const { scheduler } = this
     if (this.isClosed || !this.mayContinue()) return null
@@ -154,7 +160,7 @@ export class FetchLoop {
       // Records that were fetched before an error are still valid.
       if (task === null && this.fetcher.failure !== null) throw this.fetcher.failure
       if (task === null || !this.hasDecoded || !this.isUnconfirmed()) return task
-      // Decoding a batch takes long enough for the process to be paused meanwhile.
+      // The session may have expired, for example in a process pause during decoding, so put the task back.
       this.end(task, 0)
       this.changed()
       return null
@@ -167,7 +173,7 @@ export class FetchLoop {
   /** False when the session may have expired, or it is time to yield to the event loop. */
   mayContinue(): boolean {
     const { cluster, group } = this.deps
-    // Without heartbeats it is enough to read the clock for each batch.
+    // A consumer without a group sends no heartbeats, so it only needs to read the clock once per batch.
     if (group === null && this.scheduler.isInBatch) return true
     const wallMs = cluster.world.wallMs()
     const confirmation = group === null ? null : group.awaitConfirmation(wallMs)
@@ -190,13 +196,16 @@ export class FetchLoop {
     cursor.queue.done(entry)
   }
 
-  /** The application has finished a task. Records that were not passed are dispatched again at `dueMs`, or never. */
+  /** Ends a task. Its unhandled records are dispatched again at `dueMs`, or never if that is null. */
   end(task: Task, dueMs: number | null = null): void {
     this.scheduler.end(task, dueMs, this.deps.cluster.world)
     if (task.cursor.owner.state !== 'reading') this.notify()
   }
 
-  /** An application error stops the consumer, unless the task's result is already ignored. The records are redelivered in both cases. */
+  /**
+   * Stops the consumer after an application error, unless the task's partition is already lost. Either way, the records
+   * are redelivered.
+   */
   failed(task: Task, error: unknown): void {
     if (task.cursor.owner.state !== 'lost') this.deps.fail(error)
     this.end(task)
@@ -226,7 +235,7 @@ export class FetchLoop {
     this.notify()
   }
 
-  /** The same for a broker's response: the next request is sent before the records are handled. */
+  /** Like `changed`, but for a broker's response: sends the next request before the records are handled. */
   responded(): void {
     this.plan()
     this.notify()

@@ -27,16 +27,19 @@ export interface FetchSettings {
   readonly prefetchBytes: number
   readonly committedOnly: boolean
   readonly onOutOfRange: PerTopic<'earliest' | 'latest' | 'fail'>
-  /** Never throws. */
+  /** Observes fetch requests and responses. It must not throw. */
   readonly onFetch?: ((event: FetchEvent) => void) | undefined
-  /** Default: that of the client. */
+  /** The consumer's rack. Defaults to the client's rack. */
   readonly rack?: string | undefined
   readonly giveUpAfterMs: number
-  /** Topics of which all partitions are read, including those that are added later. */
+  /** The topics that are read in full, including partitions that are added later. */
   readonly wholeTopics: ReadonlySet<string>
 }
 
-/** Later versions identify topics by id, so that a deleted topic's offset is not fetched from a recreated one. Upgraded clusters may lack ids. */
+/**
+ * Fetch by topic name, for upgraded clusters whose topics lack IDs. Later versions use topic IDs, which prevents
+ * fetching a deleted topic's offset from a recreated topic.
+ */
 const FetchByNameApi = withMaxVersion(12, FetchApi)
 /** From this version on the broker compares the epoch of the consumer's last batch with its log. */
 const DETECTS_DIVERGENCE = 12
@@ -46,14 +49,14 @@ export interface FetchPosition extends IdentifiedPartition {
   readonly next: number
   /** The leader epoch of the preceding batch. The broker returns `divergingEpoch` if that batch was truncated from its log. */
   readonly epoch?: number
-  /** Whether the broker is asked as a follower of the partition. */
+  /** Whether the request goes to a follower of the partition. */
   readonly fromFollower?: boolean
 }
 
 /** The content of one Fetch request. */
 export interface FetchQuery {
   readonly broker: number
-  /** With a rack, a leader may name a follower instead of returning records. */
+  /** The consumer's rack. If it is set, the leader may redirect to a follower instead of returning records. */
   readonly rack?: string
   /** The broker fills its response in this order. */
   readonly positions: readonly FetchPosition[]
@@ -88,7 +91,7 @@ function fetchRequest(
   { positions, maxBytes, rack = '', version }: Omit<FetchQuery, 'broker'> & { readonly version: number },
   options: QueryOptions,
 ): FetchRequest {
-  // A topic is listed again where that preserves the order, as in Kafka's Java client.
+  // To preserve the order of the partitions, a topic may be listed more than once, as in Kafka's Java client.
   const runs: [FetchPosition, ...FetchPosition[]][] = []
   for (const position of positions) {
     const last = runs.at(-1)

@@ -20,11 +20,14 @@ type RequestedPosition = FetchPosition & { readonly cursor: Cursor }
 
 /** The interval at which a fully assigned topic is checked for new partitions. */
 const NEW_PARTITIONS_MS = 3_000
-/** How long a broker may hold a request that omits some of its partitions for lack of memory. */
+/** The maximum wait of a fetch that omits some of the broker's partitions because memory is short. */
 const PARTIAL_WAIT_MS = 50
-/** How long it may hold one while a partition may be rewound, resumed or retried. */
+/** The maximum wait of a fetch while a partition may still be rewound, resumed or retried. */
 const REFETCH_WAIT_MS = 200
-/** A smaller slice of a response is copied if it has to wait, because a view keeps the whole response in memory. */
+/**
+ * Buffered data smaller than this fraction of its response is copied, because a view would keep the whole response in
+ * memory.
+ */
 const COPY_BELOW_FRACTION = 1 / 16
 
 interface FetcherDeps {
@@ -32,7 +35,7 @@ interface FetcherDeps {
   readonly pool: ConnectionPool
   readonly signal: AbortSignal
   readonly scheduler: Scheduler
-  /** Null without a group. */
+  /** The hooks of the consumer group, or null for a consumer without a group. */
   readonly group: { recreated(owner: OwnedPartition): void } | null
   /** See `FetchLoop`. */
   readonly fetchLoop: {
@@ -56,7 +59,7 @@ export class Fetcher {
   private readonly refresher: MetadataRefresher
   private readonly replicas: ReadReplicas
   private readonly offsetFetcher: OffsetFetcher
-  /** Empty for none. */
+  /** The consumer's rack, or an empty string if it has none. */
   private readonly rack: string
 
   constructor(deps: FetcherDeps, settings: FetchSettings) {
@@ -72,7 +75,7 @@ export class Fetcher {
     )
   }
 
-  /** Sends all requests that are possible now. Returns the time of the next attempt after an error. */
+  /** Sends all requests that can be sent now. Returns the time at which the next retry is due. */
   sendFetches(cursors: readonly Cursor[], nowMs: number): number {
     const { cluster, scheduler } = this.deps
     let dueMs = Number.POSITIVE_INFINITY
@@ -92,7 +95,8 @@ export class Fetcher {
       if (this.brokersInFlight.has(broker)) continue
       const omits = (others: readonly Cursor[]): boolean =>
         others.filter((cursor) => readReplica(cursor) === broker).length > planned.length
-      // A partition's next request has to wait for this one, so idle partitions must not hold it for long.
+      // The next fetch from this broker must wait for this one, so shorten the long poll if a partition may need
+      // another fetch soon.
       const mayBeAwaited = this.settings.minBytes <= 1 && (scheduler.mayRefetch || omits(cursors))
       const waitMs = mayBeAwaited ? REFETCH_WAIT_MS : this.settings.maxWaitMs
       void this.sendFetch(broker, { ...plan, cursors: planned, bytes }, omits(fetchable) ? PARTIAL_WAIT_MS : waitMs)
@@ -106,7 +110,7 @@ export class Fetcher {
     const { topic, partition, range } = cursor
     const metadata = cluster.cachedTopic(topic)
     if (this.needsMetadata(cursor, nowMs - (metadata?.fetchedAt ?? nowMs))) this.refresher.requestUpdate(topic)
-    // A topic that gets its first id was not recreated.
+    // A topic that is given its first ID is still the same topic, not a recreated one.
     if (metadata !== null && cursor.topicId === ZERO_UUID) cursor.topicId = metadata.topicId
     cursor.lastLeader = cluster.leader(topic, partition)
     if (cluster.isRecreated(cursor) && partition < (metadata?.partitions.length ?? 0)) {
@@ -168,7 +172,7 @@ export class Fetcher {
     fetchLoop.responded()
   }
 
-  /** Without a rack, the leader serves the records itself. */
+  /** Returns the rack to send in a request. An empty rack makes the leader serve the records itself. */
   private rackFor(cursors: readonly Cursor[]): string {
     const nowMs = this.deps.cluster.world.now()
     return this.rack === '' || cursors.some(({ owner }) => this.replicas.isSuspended(owner, nowMs)) ? '' : this.rack
@@ -186,7 +190,7 @@ export class Fetcher {
     for (const { topic, topicId, partitions } of response.responses)
       for (const data of partitions) {
         const requested = byName.get(`${topic || names.get(topicId)}/${data.partitionIndex}`)
-        // The queue may have been trimmed meanwhile.
+        // Ignore the response if the fetch position has moved, for example because the queue was trimmed.
         if (requested?.cursor.isLive === true && requested.next === requested.cursor.queue.fetched.offset)
           this.handlePartition(requested, data, requested === positions[0])
       }
@@ -207,7 +211,10 @@ export class Fetcher {
     if (!this.replicas.setPreferred(cursor.owner, preferredReadReplica)) this.returnToLeader(cursor)
   }
 
-  /** Brokers also return this error if they do not know the last fetched epoch, so the offset is tried once without it. */
+  /**
+   * Handles OFFSET_OUT_OF_RANGE. Brokers also return it for an unknown last fetched epoch, so the fetch is retried once
+   * without the epoch.
+   */
   private handleOutOfRange(cursor: Cursor): void {
     const { offset, epoch } = cursor.queue.fetched
     if (epoch >= 0) cursor.queue.fetched = { offset, epoch: -1 }
@@ -233,7 +240,8 @@ export class Fetcher {
   private handleDivergence(cursor: Cursor, { epoch, endOffset }: PartitionData['divergingEpoch']): void {
     const { fetched, epochStart } = cursor.queue
     const ownEndOffset = epoch < fetched.epoch ? epochStart : fetched.offset
-    // Other clients also commit the epoch of a leader that has written nothing, which the next leader does not know.
+    // Other clients may commit the epoch of a leader that wrote no records. The next leader does not know that epoch,
+    // although nothing was truncated.
     const isEmptyEpoch = endOffset === ownEndOffset && endOffset === fetched.offset
     if (isEmptyEpoch) cursor.queue.fetched = { offset: endOffset, epoch: -1 }
     else this.resetWhenDrained(cursor, Math.min(endOffset, ownEndOffset))
@@ -280,13 +288,19 @@ export class Fetcher {
     this.deps.scheduler.onRecords(cursor)
   }
 
-  /** A reset discards the buffered records, so it waits until they are handled. The next attempt finds the same problem again. */
+  /**
+   * Resets the position only if all buffered records are handled, because a reset discards them. Otherwise the next
+   * fetch attempt detects the problem again.
+   */
   private resetWhenDrained(cursor: Cursor, truncatedTo: number | null): void {
     if (cursor.queue.isEmpty && cursor.owner.running === 0) this.resetPosition(cursor, truncatedTo)
     else this.backOff(cursor)
   }
 
-  /** The position is not in the log: the topic was recreated, the log was truncated to `truncatedTo`, or the offset was deleted or never existed. */
+  /**
+   * Handles a position that is not in the log: the topic was recreated, the log was truncated to `truncatedTo`, or the
+   * offset was deleted or never existed.
+   */
   private resetPosition(cursor: Cursor, truncatedTo: number | null): void {
     if (forTopic(this.settings.onOutOfRange, cursor.topic) === 'fail')
       this.fail(outOfRangeError(this.deps.cluster, cursor, truncatedTo))

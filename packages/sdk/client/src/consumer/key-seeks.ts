@@ -1,11 +1,12 @@
 import type { Entry, EntryList } from './entries.ts'
 
 /**
- * Tells two uses of `seek` apart while records of several keys are in progress. A handler that seeks to its own record
- * wants it again, and no earlier record may be lost. Any other seek is meant to get past the stuck records before it.
+ * Distinguishes two uses of `seek` while several keys are handled concurrently. A handler that seeks to its own record
+ * wants a redelivery, so earlier records must be kept. Any other seek is meant to skip the stuck records before the
+ * target offset.
  */
 export class KeySeeks {
-  /** The entries whose handlers ran at the last seek, including those that a seek has discarded. */
+  /** The entries whose handlers were running at the last seek, including entries that a seek has discarded. */
   private calls: readonly Entry[] = []
   private readonly sought = new WeakSet<Entry>()
 
@@ -22,7 +23,8 @@ export class KeySeeks {
     const own = this.calls.filter((call) => offsetOf(call) === offset)
     const first = own.find((call) => !this.sought.has(call))
     if (first !== undefined) this.sought.add(first)
-    // A call seeks to its record once. Further seeks come from the attempts at the record before it, if that fails.
+    // A handler call seeks to its own record only once. If the preceding record is failing, further seeks to this
+    // offset are attempts to skip that record.
     const isOwn = first !== undefined || (own.length > 0 && (previous?.failures ?? 0) === 0)
     if (isOwn) return offset >= position ? null : []
     if (offset > position + 1 && this.calls.some((call) => offsetOf(call) === offset - 1)) return null
@@ -32,7 +34,7 @@ export class KeySeeks {
   }
 }
 
-/** A skipped entry no longer has its record, so it matches no offset. */
+/** Returns an entry's offset, or infinity for a skipped entry, which no longer holds its record. */
 function offsetOf({ records }: Entry): number {
   return records[0]?.offset ?? Number.POSITIVE_INFINITY
 }

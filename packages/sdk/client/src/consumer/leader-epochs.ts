@@ -1,11 +1,14 @@
-/** Offsets that an application commits are never this many elections old. */
+/** How many leader epochs are remembered. An application never commits an offset older than that. */
 const MAX_RANGES = 100
 
-/** The leader epochs of what a consumer has read in a partition. Each commit needs one, so that the next owner detects a truncation (KIP-320). */
+/**
+ * The leader epochs of the records read from a partition. Each commit includes an epoch, so that the partition's next
+ * owner can detect a truncation (KIP-320).
+ */
 export class LeaderEpochs {
   private readonly ranges: { readonly epoch: number; start: number; end: number }[] = []
 
-  /** The offsets from `start` up to, but not including, `end` have this epoch. */
+  /** Records the epoch of the offsets from `start` (inclusive) to `end` (exclusive). */
   add(epoch: number, start: number, end: number): void {
     const last = this.ranges.at(-1)
     if (last?.epoch === epoch) {
@@ -14,7 +17,7 @@ export class LeaderEpochs {
     } else if (epoch >= 0 && this.ranges.push({ epoch, start, end }) > MAX_RANGES) this.ranges.shift()
   }
 
-  /** The epoch of the record before an offset, as it was last read; -1 if it was not read. */
+  /** Returns the leader epoch last seen for the record before `offset`, or -1 if that record was not read. */
   before(offset: number): number {
     return this.ranges.findLast(({ start, end }) => start < offset && offset <= end)?.epoch ?? -1
   }

@@ -45,17 +45,18 @@ export class OffsetFetcher {
     // ListOffsets requests carry only names: the response may already be for a recreated topic.
     if (cluster.isRecreated({ topic, topicId })) throw new KafkaError(ErrorCode.UNKNOWN_TOPIC_ID, `topic ${topic}`)
     if (!cursor.isLive || owner.state !== 'reading') return
-    // A deposed leader of Apache Kafka rejects offsets that only its successor has, so the new leader is asked first.
+    // In Apache Kafka, a deposed leader rejects offsets that only its successor has. If the leader has changed, try the
+    // new one before resetting.
     if (!isRecreated && truncatedTo === null && cluster.leader(topic, partition) !== lastLeader) return
-    // Without an id it may be a different topic.
+    // Without a topic ID, there is no way to tell whether the topic was recreated.
     const isSameLog = !isRecreated && topicId !== ZERO_UUID && cursor.wasInLog
-    // After an unclean election, all that remains was read already.
+    // If an unclean election truncated the log, the remaining records were already read, so resume at the end.
     const isTruncated = isSameLog && cursor.queue.fetched.offset > logEnd.offset
     const offset = truncatedTo ?? (isTruncated ? logEnd : byPolicy).offset
     let { end } = range
     if (range.untilEnd) end = isRecreated ? logEnd.offset : Math.min(end, logEnd.offset)
     owner.replaceCursor({ topicId, start: { offset, epoch: -1 }, unresolvedStart: null, end })
-    // The committed offset may be reached again, with different records.
+    // Force the next commit, because the same offset may now be reached again with different records.
     owner.committed = UNKNOWN_OFFSET
     if (isRecreated) this.onRecreated(owner)
   }

@@ -21,7 +21,7 @@ export interface Assignment {
 export interface ConsumerOptions<K = Uint8Array, V = Uint8Array> extends DecodingOptions<K, V> {
   /** The topics or partitions to read, each with its start position, as in `[{ topic: 'orders', from: 'latest' }]`. */
   readonly assign: readonly Assignment[]
-  /** `end`: stop after the records that exist at the start. Default: continue with new records. */
+  /** With `end`, the consumer stops after the records that exist when it starts. By default it keeps reading. */
   readonly until?: 'end'
   /** How long a broker waits for `minBytes` before it responds. Default 500 ms. */
   readonly maxWaitMs?: number
@@ -33,14 +33,14 @@ export interface ConsumerOptions<K = Uint8Array, V = Uint8Array> extends Decodin
   /** Reads from a replica in this rack or availability zone, if the brokers have a `replica.selector.class`. Default: `rack` of the client. */
   readonly rack?: string | undefined
   /**
-   * The limit for one partition in one fetch, and for one batch that the application gets, before decompression. A
-   * larger batch of a producer is still returned whole. Default 1 MiB.
+   * The maximum bytes per partition in a fetch, and per batch delivered to the application, before decompression. A
+   * producer batch above the limit is still returned whole. Default 1 MiB.
    */
   readonly maxPartitionBytes?: number
   /**
-   * The maximum number of records in a batch, like Kafka's `max.poll.records`. Default 10,000, and no limit for
-   * `runBatches`, whose handler can stop early. Unless it is set, a group's `batches()` loop gets no more than it
-   * handles in about 5 s.
+   * The maximum number of records in a batch, like Kafka's `max.poll.records`. Default 10,000, or unlimited for
+   * `runBatches`, whose handler can stop early. By default, a group consumer's `batches()` also limits each batch to
+   * what the loop can handle in about 5 s.
    */
   readonly maxBatchRecords?: number | undefined
   /** The memory for records that are being fetched, buffered or handled. A single larger batch is still read. Default 32 MiB. */
@@ -69,7 +69,7 @@ export const FETCHING_DEFAULTS = {
   committedOnly: true,
 }
 
-/** How records are fetched, with and without a group. */
+/** The validators of the fetch options that standalone and group consumers share. */
 export const FETCHING = {
   maxWaitMs: optional(numberAtLeast(0)),
   rack: optional(argument.text),
@@ -81,7 +81,7 @@ export const FETCHING = {
   onOutOfRange: optional(oneOf('earliest', 'latest', 'fail')),
 }
 
-/** The names of these options in other clients. */
+/** Hints for users who pass the names that other Kafka clients use for the fetch options. */
 export const FETCHING_ELSEWHERE = {
   rackId: 'use rack',
   'client.rack': 'use rack',

@@ -14,21 +14,22 @@ export interface Position {
 /** The memory of all queues of a consumer. */
 export interface MemoryBudget {
   bytes: number
-  /** The part held by decompressed records. */
+  /** The part of `bytes` that decompressed records use. */
   openBytes: number
-  /** The memory of entries, which cannot be released: their records, and the overhead of those that wait. */
+  /** The memory held by entries, which cannot be evicted: their records, plus the overhead of waiting entries. */
   entryBytes: number
 }
 
 /** The approximate memory overhead of a record. */
 const RECORD_BYTES = 32
-/** The approximate memory of the objects of a waiting entry. It exceeds that of a small record by far. */
+/** The approximate object overhead of a waiting entry, which is far larger than a small record. */
 const WAITING_BYTES = 400
 const NONE: ConsumedRecord[] = []
 
 /**
- * The records of a cursor from their fetch until they are done: first as fetched bytes, then as the records of the open batch, then as entries. Entries are created in
- * order and may be done in any order; `handled` never passes one that is not.
+ * Buffers a cursor's records from their fetch until they are handled. Records pass through three stages: fetched bytes,
+ * the open (decoded) batch, and entries. Entries are created in offset order but may finish in any order. `handled`
+ * never moves past an unfinished entry.
  */
 export class RecordQueue {
   /** The next fetch position. */
@@ -37,12 +38,12 @@ export class RecordQueue {
   handled: number
   /** The offset after the last record that was dispatched; 0 if there is none. */
   begun = 0
-  /** Whether that was a retry. */
+  /** Whether the last dispatched entry was a retry. */
   wasRetry = false
   bytes = 0
   openBytes = 0
   entryBytes = 0
-  /** Since when the consumer has been short of memory without an entry completing; otherwise null. */
+  /** The time since which memory has been short and no entry of this queue has finished, or null. */
   idleSince: number | null = null
   /** The first offset seen in the last leader epoch. */
   epochStart: number
@@ -55,7 +56,10 @@ export class RecordQueue {
   private budget: MemoryBudget
   private readonly epochs: LeaderEpochs
   private readonly chunks: BatchReader[] = []
-  /** The open batch. `bytes` is its memory that belongs to no entry yet, and `logBytes` its size in the log. */
+  /**
+   * The open (decoded) batch. `bytes` is the memory of its records that are not in an entry yet, and `logBytes` is its
+   * size in the log.
+   */
   private batch = { records: NONE, next: 0, bytes: 0, logBytes: 0 }
   private at = 0
   /** The leader epoch of the last batch that was opened. */
@@ -84,7 +88,7 @@ export class RecordQueue {
     return { offset: this.handled, epoch: this.handledEpoch }
   }
 
-  /** The offset after the last record that was ever dispatched or passed. */
+  /** The offset after the highest record that was ever dispatched or marked as handled. */
   get reached(): number {
     return Math.max(this.begun, this.rewoundFrom, this.handled)
   }
@@ -93,7 +97,7 @@ export class RecordQueue {
     return this.at < this.batch.records.length
   }
 
-  /** Whether there are records that are not entries yet. */
+  /** Whether any buffered records have yet to be turned into entries. */
   get hasMore(): boolean {
     return this.hasOpenRecords || this.chunks.length > 0
   }
@@ -118,7 +122,10 @@ export class RecordQueue {
     this.fetched = end
   }
 
-  /** Decodes the next batch that has records, and returns these; none if there is no such batch. Throws `ProtocolError` for a corrupt one. */
+  /**
+   * Decodes the next non-empty batch and returns its records, or an empty list if there is no such batch. Throws
+   * `ProtocolError` for a corrupt batch.
+   */
   open(): readonly ConsumedRecord[] {
     while (this.chunks.length > 0) {
       const records = this.openOne()
@@ -144,7 +151,7 @@ export class RecordQueue {
     return records
   }
 
-  /** Makes an entry of the next record of the open batch, or an empty one if the batch has no records. */
+  /** Creates an entry for the next record of the open batch, or an empty entry if the batch has no records. */
   takeEntry(): Entry {
     const records = this.hasOpenRecords ? [this.batch.records[this.at] as ConsumedRecord] : NONE
     const entry = new Entry(records, this.taken, this.takenEpoch)
@@ -153,7 +160,7 @@ export class RecordQueue {
     return entry
   }
 
-  /** Moves records of the open batch to the newest entry, until that has `maxRecords`. */
+  /** Moves records from the open batch to the newest entry, until the entry holds `maxRecords`. */
   extend(entry: Entry, maxRecords: number): void {
     const { records, bytes } = this.batch
     const added = records.slice(this.at, this.at + maxRecords - entry.count)
@@ -181,13 +188,16 @@ export class RecordQueue {
     this.chargeEntries(entry.bytes - bytes)
   }
 
-  /** Moves `handled` past a record of the only entry. */
+  /** Moves `handled` past the record at `offset`. The entry must be the only one in the queue. */
   markHandled({ records, next }: Entry, offset: number): void {
     this.handled = offset === records.at(-1)?.offset ? next : offset + 1
     this.handledEpoch = this.epochBefore(this.handled)
   }
 
-  /** Finishes the handled records of the only entry, if any, and returns their number. The others are open again. */
+  /**
+   * Finishes the handled records of the queue's only entry and returns their count. The unhandled records go back to
+   * the open batch.
+   */
   splitAtHandled(entry: Entry): number {
     const { handled, handledEpoch } = this
     const count = entry.records.findLastIndex(({ offset }) => offset < handled) + 1
@@ -200,8 +210,8 @@ export class RecordQueue {
   }
 
   /**
-   * Does the same as `done` and `takeEntry`, but faster, because the entry is reused. Returns false unless it is the
-   * only one, and two more records follow in its batch.
+   * A fast path for `done` followed by `takeEntry` that reuses the entry. Returns false unless the entry is the only
+   * one in the queue and at least two more records follow in its batch.
    */
   advance(entry: Entry): boolean {
     const { records } = this.batch
@@ -228,7 +238,7 @@ export class RecordQueue {
     this.idleSince = null
   }
 
-  /** A `dueMs` of 0 requeues an entry that the application never received. */
+  /** Schedules an entry for redelivery. A `dueMs` of 0 requeues an entry that the application never received. */
   retry(entry: Entry, dueMs: number): void {
     if (dueMs > 0 && entry.failures++ === 0 && entry.count === 1) {
       this.chargeOverhead(entry)
@@ -238,7 +248,7 @@ export class RecordQueue {
     this.retries.splice(this.retries.findLastIndex((other) => other.dueMs <= dueMs) + 1, 0, entry)
   }
 
-  /** Orders the newest entry after the others with its key, and returns whether it has to wait for them. */
+  /** Queues the newest entry behind other entries with the same key. Returns whether it has to wait. */
   enqueueByKey(entry: Entry, key: string, running: ReadonlySet<string>): boolean {
     entry.key = key
     if (!this.keyQueues.add(entry, key, running)) return false
@@ -255,9 +265,9 @@ export class RecordQueue {
   }
 
   /**
-   * Seeks among the records that key order has dispatched: those from `offset` on are fetched again, and unfinished
-   * ones before it stay, unless the seek is meant to skip them. Returns false for other offsets, and for one that only
-   * skips the last record.
+   * Seeks within the records already dispatched in key order. Records from `offset` on are fetched again. Earlier
+   * unfinished records are kept, unless the seek is meant to skip them. Returns false if `offset` is outside the
+   * dispatched range or only skips the last record.
    */
   rewind(offset: number): boolean {
     const { handled, reached, entries } = this
@@ -276,7 +286,7 @@ export class RecordQueue {
     return true
   }
 
-  /** Frees the records that are not entries yet. They are fetched again. */
+  /** Frees the buffered records that are not in an entry yet. They will be fetched again. */
   trim(): void {
     this.charge(this.openBytes - this.bytes, 0)
     this.chunks.length = 0
@@ -367,8 +377,8 @@ function recordSize({ key, value, headers }: ConsumedRecord): number {
 }
 
 /**
- * Copies the bytes of a record that has to wait, because a view keeps its whole fetch response or buffer pool in memory.
- * It mutates the record, because a decoder tracks it by identity.
+ * Copies the bytes of a record that has to wait, because a view would keep the whole fetch response or buffer pool in
+ * memory. The record is changed in place, because the decoder tracks it by identity.
  */
 function copyBytes(record: ConsumedRecord): void {
   const own = (bytes: Uint8Array | null): Uint8Array | null =>

@@ -1,24 +1,34 @@
-// Fetching from followers (KIP-392). A consumer names its rack, and the leader refers it to a follower there. Only records are taken from a follower.
-// After any other outcome the consumer asks the leader, because a follower's log may lag or diverge, and must never move a consumer's position.
+// Fetching from followers (KIP-392). The consumer sends its rack, and the leader redirects it to a follower in that
+// rack. A follower's log may lag or diverge, so it must never cause an offset reset. The consumer therefore accepts
+// only records from a follower, and goes back to the leader after any other outcome.
 import type { Cluster } from '../cluster/cluster.ts'
 import type { PartitionMetadata } from '../cluster/metadata-cache.ts'
 import type { TopicPartition } from '../records/topic-partition.ts'
 
-/** A follower that is cut off from its leader keeps responding, without records. Only the metadata shows that it has left the in-sync replicas. */
+/**
+ * How often the metadata is checked to see that a follower is still in the ISR. A follower that is cut off from its
+ * leader reports no error and just returns empty responses.
+ */
 export const IN_SYNC_CHECK_MS = 10_000
-/** A follower may fail for this long, for example until it has learned a new leader epoch or high watermark. */
+/** How long a follower's errors are tolerated. It may need time to learn a new leader epoch or high watermark. */
 const TOLERANCE_MS = 2_000
-/** How long the consumer then reads from the leader, which may not know of the problem and would refer it to the same follower. */
+/**
+ * How long the consumer reads from the leader after giving up on a follower. The leader may not know of the problem,
+ * and would otherwise redirect the consumer to the same follower.
+ */
 const SUSPENSION_MS = 30_000
 
 interface Selection {
   follower: { readonly id: number; readonly leaderEpoch: number | undefined } | null
-  /** When the first failure since a follower's last good response happened. */
+  /** The time of the first failure since the follower's last successful response. */
   failingSince: number | null
   suspendedUntil: number
 }
 
-/** The replica from which a consumer reads each partition. Partitions are compared by identity, so that their state ends with their assignment. */
+/**
+ * Tracks the replica from which each partition is read. The state is keyed by the partition object, so it is dropped
+ * when the assignment ends.
+ */
 export class ReadReplicas {
   private readonly cluster: Cluster
   private readonly selections = new WeakMap<TopicPartition, Selection>()
@@ -27,7 +37,10 @@ export class ReadReplicas {
     this.cluster = cluster
   }
 
-  /** The follower to fetch from; null for the leader. Forgets one that is out of sync, or that an earlier leader chose. */
+  /**
+   * Returns the follower to fetch from, or null to use the leader. A follower is dropped if it is out of sync or was
+   * chosen by an earlier leader.
+   */
   follower(partition: TopicPartition): number | null {
     const selection = this.selections.get(partition)
     if (selection === undefined || selection.follower === null) return null

@@ -10,14 +10,14 @@ export interface RecordLoopDeps<K, V> {
   readonly fetchLoop: FetchLoop
   readonly decoder: RecordDecoder<K, V>
   readonly counts: Pick<ClientCounts, 'recordsHandled'>
-  /** Called when there is no record now. True if none will come. */
+  /** Returns whether the iteration is complete. Called when no record is available. */
   readonly isAtEnd: () => boolean
   /** Closes the consumer. Rejects with the error that stopped it. */
   readonly close: () => Promise<void>
 }
 
 type Batch<K, V> = readonly ConsumedRecord<K, V>[]
-/** Null when there is nothing now. A promise of null means that there may be more. */
+/** The next value, or null if none is available now. A promise that resolves with null means "try again". */
 type Ready<T> = T | null | Promise<T | null>
 
 interface BatchOptions extends Pick<DispatchMode, 'targetRecords'> {
@@ -32,7 +32,7 @@ const DONE = { value: undefined, done: true } as const
 
 /** Passes the tasks of a fetch loop to an application that handles them sequentially. */
 export class RecordLoop<K, V> {
-  /** What the application is handling. */
+  /** The task that the application is handling. */
   current: Task | null = null
   private readonly deps: RecordLoopDeps<K, V>
   /** Earlier tasks that were merged with the current one. */
@@ -50,9 +50,11 @@ export class RecordLoop<K, V> {
   }
 
   /**
-   * A batch ends before a record that cannot be decoded, so that record has its turn after the earlier ones are handled, as in a loop over records. With
-   * `yieldsSkipped`, it becomes an empty batch once `onUndecodable` has handled it, so that a transaction can commit its offset. With
-   * `includeEmpty`, so do offsets without records, if nothing follows them.
+   * Iterates over batches. A batch ends before an undecodable record, so the earlier records are handled before the
+   * failure is reported.
+   *
+   * With `yieldsSkipped`, a record that `onUndecodable` has handled yields an empty batch, so that a transaction can
+   * commit its offset. With `includeEmpty`, trailing offsets without records also yield an empty batch.
    */
   batches({ yieldsSkipped = false, includeEmpty = false, targetRecords, onHandled }: BatchOptions = {}): AsyncIterator<
     Batch<K, V>,
@@ -74,8 +76,8 @@ export class RecordLoop<K, V> {
   }
 
   /**
-   * Returns another batch, if one is buffered; it is empty for a skipped record. The earlier ones are treated as
-   * handled, but hold their partitions until the loop requests the next one.
+   * Returns a further batch if one is buffered, or an empty batch for a skipped record. Earlier batches count as
+   * handled, but their partitions are not released until the loop's next iteration.
    */
   async joinBatch(): Promise<Batch<K, V> | null> {
     const { fetchLoop, decoder } = this.deps
@@ -88,7 +90,7 @@ export class RecordLoop<K, V> {
     if (task === null) return null
     const records = this.decodeBatch(task)
     if (!(records instanceof DecodingError)) return this.deliver(task, records)
-    // A record may stop the consumer only after the earlier ones are committed.
+    // An undecodable record must not stop the consumer until the earlier records are committed.
     const isSkipped = await decoder.undecodable(records).then(
       () => true,
       () => false,
@@ -98,7 +100,10 @@ export class RecordLoop<K, V> {
     return null
   }
 
-  /** Shortens a task to the records that can be decoded, or to one that cannot. */
+  /**
+   * Decodes a task's records, and truncates the task before the first undecodable one. If the very first record is
+   * undecodable, the task keeps only that record.
+   */
   private decodeBatch({ cursor, entry }: Task): Batch<K, V> | DecodingError {
     const records = this.deps.decoder.decodePrefix(entry.records)
     cursor.queue.shorten(entry, records instanceof DecodingError ? 1 : records.length)
@@ -137,7 +142,10 @@ export class RecordLoop<K, V> {
     fetchLoop.end(task)
   }
 
-  /** Lets `onUndecodable` handle a record, or stops the consumer. Unless it is null, the loop gets `substitute` for the record. */
+  /**
+   * Passes a record to `onUndecodable`, or stops the consumer. A non-null `substitute` is yielded in place of the
+   * record.
+   */
   private async skip<T>(task: Task, cause: DecodingError, substitute: T | null): Promise<T | null> {
     const { fetchLoop, decoder } = this.deps
     try {

@@ -6,7 +6,7 @@ import { backoff } from '../retry.ts'
 import { isAccessError } from '../security/authorization-error.ts'
 import type { Cursor, OwnedPartition } from './cursor.ts'
 
-/** How long a format may fail before its records are evicted from memory. */
+/** How long records stay in memory while their format fails to load what it needs to decode them. */
 const KEEP_MS = 1_000
 const READ_AGAIN = { backoffMs: 100, backoffMaxMs: 5_000 }
 
@@ -26,8 +26,8 @@ interface Wait {
 }
 
 /**
- * Lets the formats of a consumer load what the records of a batch need, such as schemas. Only their partition waits. While loading fails, it is refetched
- * periodically, so that its records wait in the log, not in memory.
+ * Lets the key and value formats load what they need to decode a batch, such as schemas. Only the batch's partition is
+ * blocked. While loading fails, the records are dropped from memory and refetched periodically.
  */
 export class RecordPreparation {
   private readonly deps: PreparationDeps
@@ -41,7 +41,7 @@ export class RecordPreparation {
     this.giveUpAfterMs = giveUpAfterMs
   }
 
-  /** Sets `isLoading` of the cursor for as long as its records cannot be decoded. There must be at least one. */
+  /** Keeps `cursor.isLoading` set until the records can be decoded. `records` must not be empty. */
   begin(cursor: Cursor, records: readonly ConsumedRecord[]): void {
     const { cluster, decoder, signal, fail, changed } = this.deps
     const { retryTimeoutMs } = cluster.options
@@ -66,7 +66,10 @@ export class RecordPreparation {
     this.notify(owner, (records[0] as ConsumedRecord).offset, null)
   }
 
-  /** False if access was denied, if no format has ever loaded anything, or if loading has failed for `giveUpAfterMs`. */
+  /**
+   * Schedules another attempt to load. Returns false instead if access was denied, if no format has ever loaded
+   * anything, or if loading has failed for `giveUpAfterMs`.
+   */
   private retryLater(cursor: Cursor, offset: number, error: Error): boolean {
     const { cluster, decoder } = this.deps
     const { world } = cluster
@@ -76,7 +79,7 @@ export class RecordPreparation {
     if (isAccessError(error)) return false
     if (!decoder.hasLoaded || !isRetriable(error) || world.now() - wait.sinceMs > this.giveUpAfterMs) return false
     this.waits.set(owner, wait)
-    // The underlying cause, without the retry timeout.
+    // Report the underlying cause rather than the retry timeout that wraps it.
     const reason = error.cause instanceof Error ? error.cause : error
     if (!this.hasWarned)
       world.warn(

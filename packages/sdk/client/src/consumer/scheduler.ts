@@ -11,9 +11,9 @@ export interface Task {
   readonly entry: Entry
   readonly startedMs: number
   readonly account: Account<Cursor>
-  /** Whether it has several batches of the log, so that it could have been smaller. */
+  /** Whether the task combines several log batches, which means that it could have been smaller. */
   readonly isMerged: boolean
-  /** Whether it is a batch that has left no records of its partition waiting. */
+  /** Whether the task is a batch that took all waiting records of its partition. */
   readonly isComplete: boolean
 }
 
@@ -23,69 +23,73 @@ export interface DispatchMode {
   readonly records: number
   /** The ordering guarantee. `loop` is for applications that handle tasks sequentially in their own loop. */
   readonly order: 'loop' | 'partition' | 'key'
-  /** A lower limit for the next task of a cursor. Unlike `records`, it never splits a batch of the log. */
+  /** A tighter cap on the size of a cursor's next task. Unlike `records`, it never splits a log batch. */
   readonly targetRecords?: ((cursor: Cursor, firstOffset: number) => number) | undefined
   /** Whether handlers are expected to return early when their partition is revoked or lost. */
   readonly isInterruptible?: boolean
   /** Whether keys and values must be instances of `Buffer`. */
   readonly asBuffers?: boolean
-  /** Called when a cursor has passed offsets without records, and has nothing after them. It must not call the scheduler. */
+  /** Called when a cursor has skipped offsets without records and no records follow. It must not call the scheduler. */
   readonly skipped?: (cursor: Cursor, from: number) => void
 }
 
 /** What may be fetched now. */
 export interface FetchPlan {
-  /** Those that have waited longest come first, because a broker fills its response in this order. */
+  /** The cursors to fetch, longest waiting first, because a broker fills its response in request order. */
   readonly cursors: readonly Cursor[]
-  /** For all requests together, and for each partition. */
+  /** The byte limit for all requests together. `partitionBytes` is the limit per partition. */
   readonly bytes: number
   readonly partitionBytes: number
 }
 
-/** The reserve is used once the buffer has been full for this long. A quick application makes room before that. */
+/** How long the buffer must stay full before the memory reserve is used. A fast application frees space sooner. */
 const RESERVE_AFTER_MS = 50
 /** A partition releases its memory when others have been starved for this long. */
 const STALL_MS = 2_000
 
 /**
- * Decides what is dispatched and what is fetched. It has no timers and sends nothing.
+ * Decides which records to dispatch and which partitions to fetch. It has no timers and does no I/O.
  *
- * While less than half of `prefetchBytes` is buffered, all partitions are fetched. Above half, only those that have few
- * records are. A backlog never gets the last eighth, which is the reserve for partitions that keep up and for other
- * topics. If the application is idle above three quarters, slow or stalled partitions release their records.
+ * While less than half of `prefetchBytes` is in use, all partitions are fetched. Above half, only partitions with few
+ * buffered records are fetched. The last eighth is reserved for caught-up partitions and other topics, so a backlog
+ * cannot take it. If over three quarters is in use and the application is idle, slow or stalled partitions drop their
+ * buffered records.
  */
 export class Scheduler {
   readonly budget: MemoryBudget = { bytes: 0, openBytes: 0, entryBytes: 0 }
   mode: DispatchMode = { records: 1, order: 'loop' }
-  /** The application has requested a task, and there was none. */
+  /** Whether the application has requested a task and none was available. */
   isStarving = false
   hasSeveralTopics = false
-  /** All cursors, as of the last review. */
+  /** All cursors, as of the last call to `review`. */
   private cursors: readonly Cursor[] = []
-  /** The batches that would be larger if there were memory. */
+  /** The batches that were cut short for lack of memory. */
   private readonly cutShort = new WeakSet<Entry>()
-  /** Caches which topics are within their share at this memory use, because each waiting partition asks. */
+  /**
+   * Caches whether each topic is within its memory share, because every waiting partition checks this. The cache is
+   * valid for one value of `openBytes`.
+   */
   private shares: { readonly openBytes: number; readonly isWithin: Map<string, boolean> } | null = null
   private readonly half: number
   /** The maximum size of a task's records, as they are in the log. A single larger batch is not split. */
   private readonly maxTaskBytes: number
-  /** Called with each batch that is opened. Its records wait if it sets `isLoading`. */
+  /** Called for each decoded batch. The callback can hold back the records by setting `cursor.isLoading`. */
   private readonly opened: (cursor: Cursor, records: readonly ConsumedRecord[]) => void
   private readonly waiting = new Turns<Cursor>()
-  /** A loop over records stays with this cursor until `endTurn`, which is faster than a change after each record. */
+  /** The cursor that a record loop reads until `endTurn`. Switching after every record would be slower. */
   private current: Cursor | null = null
-  /** A single record above the limit must not hold up the other partitions. */
+  /** The size of the largest record, tracked so that one oversized record does not block other partitions. */
   private largestRecord = 0
-  /** Since when the memory limit has kept an idle application from getting records. */
+  /** The time since which the memory limit has kept an idle application from receiving records. */
   private shortSince: number | null = null
-  /** Since when half of the memory has been in use, and whether that is long enough to use the reserve. */
+  /** The time since which at least half of the memory has been in use, which determines `usesReserve`. */
   private fullSince: number | null = null
   private usesReserve = false
   private turns = 0
 
   constructor(prefetchBytes: number, opened: Scheduler['opened'], maxTaskBytes = Number.POSITIVE_INFINITY) {
     this.maxTaskBytes = maxTaskBytes
-    // The reserve cannot be subtracted from an infinite limit.
+    // Keep the limit finite, so that the reserve can be subtracted from it.
     this.half = Math.min(prefetchBytes, Number.MAX_SAFE_INTEGER) / 2
     this.opened = opened
   }
@@ -107,7 +111,7 @@ export class Scheduler {
     return this.current !== null && this.current.queue.hasOpenRecords
   }
 
-  /** Whether the application has records, after which it may rewind their partition. */
+  /** Whether any records are buffered or in progress, in which case the application may rewind a partition. */
   get mayRefetch(): boolean {
     return this.budget.bytes > 0
   }
@@ -130,14 +134,17 @@ export class Scheduler {
     this.current = null
   }
 
-  /** Passes the record of a loop's task, and gives the task the next one of its batch. False if that needs `take`. */
+  /**
+   * Marks the task's record as handled and reuses the task for the next record of the batch. Returns false if the
+   * caller must use `take` instead.
+   */
   advance({ cursor: { owner, queue }, entry }: Task): boolean {
     if (this.current === null || owner.state !== 'reading' || !mayDispatch(owner) || !queue.advance(entry)) return false
     owner.firstUncommitted ??= queue.position
     return true
   }
 
-  /** Finishes a task. If its entry is not done, it is dispatched again at `dueMs`, or never. */
+  /** Ends a task. An unfinished entry is dispatched again at `dueMs`, or never if that is null. */
   end({ cursor, entry, account, startedMs, isComplete }: Task, dueMs: number | null, clock?: { now(): number }): void {
     const { owner } = cursor
     this.waiting.end(account, clock !== undefined && this.waiting.isContended ? clock.now() - startedMs : 0, isComplete)
@@ -154,7 +161,7 @@ export class Scheduler {
     return !owner.isHeld || (owner.running === 0 && (!mayDispatch(owner) || findOvertaken(owner.cursor) === -1))
   }
 
-  /** Frees memory that others need. Returns the time at which something is due without another change. */
+  /** Frees memory that starved partitions need. Returns the time at which the next review is due. */
   review(cursors: readonly Cursor[], nowMs: number): number {
     this.cursors = cursors
     this.shares = null
@@ -166,7 +173,7 @@ export class Scheduler {
     return this.usesReserve ? dueMs : Math.min(dueMs, reserveMs)
   }
 
-  /** Whether more records of a cursor are wanted, if there is memory for them. */
+  /** Whether a cursor should fetch more records, memory permitting. */
   wants(cursor: Cursor, nowMs: number): boolean {
     const { owner, range, queue } = cursor
     if (owner.state !== 'reading') return false
@@ -174,7 +181,7 @@ export class Scheduler {
     return !owner.isPaused && queue.fetched.offset < range.end && !this.isStalled(cursor, nowMs)
   }
 
-  /** Chooses among the wanted cursors that can be fetched now. */
+  /** Chooses which of the `wanted` cursors to fetch now, and the byte limits. */
   plan(wanted: readonly Cursor[], all: readonly Cursor[]): FetchPlan {
     const byTurn = (a: Cursor, b: Cursor): number => a.owner.turn - b.owner.turn
     const backlogRoom = 2 * this.half - this.reserve - this.budget.bytes
@@ -193,7 +200,7 @@ export class Scheduler {
     const bytes = hasCapacity
       ? Math.min(this.half / 2, Math.max(this.reserve, backlogRoom))
       : Math.min(this.reserve / 2, backlogRoom + this.reserve)
-    // Most of many partitions are idle, so equal parts would be needlessly small.
+    // With many partitions, most are idle, so an even split would make the per-partition limit needlessly small.
     return { cursors, bytes, partitionBytes: bytes / Math.min(cursors.length, 16) }
   }
 
@@ -224,11 +231,11 @@ export class Scheduler {
     }
     this.shortSince = isShort ? (this.shortSince ?? nowMs) : null
     if (this.shortSince !== null && nowMs - this.shortSince >= STALL_MS) this.freeMemory()
-    // What was freed may let a batch be opened.
+    // If memory was freed, review again immediately, because another batch may now fit.
     return this.budget.openBytes < openBytes ? nowMs : Math.min(dueMs, (this.shortSince ?? dueMs) + STALL_MS)
   }
 
-  /** Slow handlers could take hours to free the memory. The largest queues that wait for them release as much as is needed. */
+  /** Trims the largest queues until enough memory is free. Waiting for slow handlers could take hours. */
   private freeMemory(): void {
     this.shortSince = null
     for (const cursor of this.waiting.cursors.sort((a, b) => b.queue.bytes - a.queue.bytes))
@@ -260,7 +267,7 @@ export class Scheduler {
     return { cursor, entry, startedMs: nowMs, account, isMerged: entry.count > count, isComplete }
   }
 
-  /** Forms the batches of every mode: adds all buffered records of a cursor to its newest entry, up to the limits. */
+  /** Builds a batch by adding a cursor's buffered records to its newest entry, up to the size limits. */
   private fillBatch(cursor: Cursor, entry: Entry): void {
     const { queue } = cursor
     const { records: maxRecords, targetRecords } = this.mode
@@ -277,7 +284,7 @@ export class Scheduler {
         const records = queue.openOne()
         if (records.length > 0) this.opened(cursor, records)
       } catch {
-        // A corrupt batch fails again in its own turn, after the records before it are handled.
+        // Ignore the corrupt batch for now. It fails again once the records before it are handled.
         return
       }
       if (cursor.isLoading) return
@@ -285,7 +292,10 @@ export class Scheduler {
     }
   }
 
-  /** Whether there is memory for a larger batch. Whatever slow handlers hold, it gets its share of the reserve. */
+  /**
+   * Whether there is memory to grow a batch. A batch can always use its share of the reserve, however much memory slow
+   * handlers hold.
+   */
   private mayGrow(cursor: Cursor, { bytes }: Entry): boolean {
     if (bytes < this.half / 128 || (this.budget.entryBytes < this.half && this.budget.openBytes < this.limit))
       return true
@@ -325,7 +335,7 @@ export class Scheduler {
     return undefined
   }
 
-  /** Whether a further record of the cursor could become an entry now. */
+  /** Whether the cursor may create another entry now. */
   private takesMore(cursor: Cursor): boolean {
     const { owner, queue } = cursor
     const { order } = this.mode
@@ -334,7 +344,10 @@ export class Scheduler {
     return queue.retries.length === 0 && (order === 'loop' || owner.running === 0)
   }
 
-  /** Entries keep their memory until they are done, so partitions with slow or failing keys leave some to the others. */
+  /**
+   * Whether a partition may use more memory for entries. Entries cannot be evicted, so a partition with slow or failing
+   * keys must leave memory for other partitions.
+   */
   private hasEntryMemory({ queue }: Cursor): boolean {
     const { entryBytes } = this.budget
     if (this.mode.order !== 'key' || queue.entries.size === 0) return true
@@ -371,7 +384,7 @@ export class Scheduler {
   }
 }
 
-/** The topics whose records hold less than an equal part of `bytes`. */
+/** Returns the topics whose buffered records use less than an equal share of `bytes`. */
 function topicsWithinShare(cursors: readonly Cursor[], bytes: number): ReadonlySet<string> {
   const held = new Map<string, number>()
   for (const { topic, queue } of cursors) held.set(topic, (held.get(topic) ?? 0) + queue.bytes)
@@ -385,8 +398,8 @@ function mayDispatch({ state, isPaused, seeking, mustCommitStart, awaitsAbortedC
 }
 
 /**
- * The index of a ready entry that a later one has overtaken; -1 for none. Its offset blocks the commit, so the later ones would be
- * redelivered. While a retry is pending that cannot be avoided, and nothing is drained.
+ * Returns the index of a ready entry that a later entry has overtaken, or -1. Such an entry blocks the commit, so the
+ * later entries would be redelivered. Also returns -1 while a retry is pending, because redelivery is then unavoidable.
  */
 function findOvertaken({ queue: { ready, retries, begun } }: Cursor): number {
   return retries.length > 0 ? -1 : ready.findIndex(({ next }) => next < begun)

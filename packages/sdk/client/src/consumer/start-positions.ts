@@ -24,7 +24,7 @@ interface Start {
 /** How offsets are looked up, and whether reading stops after the records that are there at the start. */
 type StartOptions = OffsetOptions & Pick<FetchSettings, 'onOutOfRange'> & { readonly untilEnd: boolean }
 
-/** How long partitions with a leader wait for those whose leader does not respond. */
+/** How long the initial offset lookup waits for unresponsive leaders before the other partitions start. */
 const OTHERS_WAIT_MS = 3_000
 
 /** Finds the start position of each assigned partition. The fetcher later resolves those that are not known yet. */
@@ -39,7 +39,7 @@ export async function startPositions(
   const located = new Set(await locate(cluster, starts, options))
   if (options.signal.aborted) throw new ClosedError('the consumer was closed')
   for (const start of starts) {
-    // Records that are written before the end offset is resolved are new, too.
+    // Resolve `latest` by timestamp, so that records written before the delayed lookup are not skipped.
     const unresolvedStart = start.from === 'latest' ? { timestamp: beganAt } : start.from
     if (!located.has(start)) start.range = { ...start.range, unresolvedStart }
   }
@@ -66,8 +66,8 @@ async function expandAssignment(
 }
 
 /**
- * Finds and returns the offsets of partitions. Those without a leader, or with an unresponsive one, are left to the fetcher,
- * unless there are no others.
+ * Looks up start offsets, and returns the partitions that were resolved. Partitions without a responsive leader are
+ * left to the fetcher, unless that applies to all of them.
  */
 async function locate(cluster: Cluster, starts: readonly Start[], options: StartOptions): Promise<readonly Start[]> {
   const byLeader = Map.groupBy(starts, ({ topicPartition }) =>
@@ -99,7 +99,10 @@ async function find(cluster: Cluster, starts: readonly Start[], options: StartOp
   return starts
 }
 
-/** Like `readingRanges`, but applies `onOutOfRange: 'earliest'` to a start above the end, which is never fetched and so never rejected. */
+/**
+ * Like `readingRanges`, but applies `onOutOfRange: 'earliest'` to a start offset beyond the end. Such an offset is
+ * never fetched, so no broker would report it as out of range.
+ */
 export async function findRanges(
   cluster: Cluster,
   starts: readonly Required<Assignment>[],
@@ -110,7 +113,7 @@ export async function findRanges(
   for (const [at, { topic, partition, to }] of starts.entries()) {
     const { start, end } = ranges[at] as ReadingRange
     if (start <= end || Number.isFinite(to)) continue
-    // An open transaction keeps `end` below offsets that exist.
+    // An open transaction holds `end` at the last stable offset, so check the high watermark too.
     const [last] = await listOffsets(cluster, [{ topic, partition, timestamp: LATEST }], {
       ...options,
       committedOnly: false,

@@ -2,27 +2,27 @@ import { getOrInsert } from '@millrace/base'
 import { FairQueue, Member } from './fair-queue.ts'
 
 /**
- * Among many partitions, a change after each call costs more than a very quick handler, mostly in CPU cache misses. A
- * turn then has several such calls, which still count against its partition.
+ * With many partitions, switching partition after every call costs more than a very fast handler does, mostly in CPU
+ * cache misses. A partition then gets several calls per turn, and is charged for all of them.
  */
 const LONG_TURN = { minPartitions: 16, maxCallMs: 0.05, calls: 32 }
 
 interface Source {
   readonly topic: string
   readonly queue: { readonly isEmpty: boolean }
-  /** The cursors of one owner replace each other and share an account, so that a seek does not reset the used time. */
+  /** Successive cursors of one owner share an account, so that a seek does not reset the used handler time. */
   readonly owner?: object
 }
 
-/** The members of a cursor in the two levels of queues. */
+/** A cursor's entries in the fair queue of topics and in its topic's fair queue of partitions. */
 export interface Account<Cursor> {
   readonly topic: Member<FairQueue<Cursor>>
   readonly partition: Member<Cursor>
 }
 
 /**
- * Decides whose records are dispatched next. Topics share the handlers equally, and so do the partitions of a topic, so
- * that neither the many partitions nor the slow records of a backlog crowd out the others.
+ * Decides which partition is dispatched next. Topics share the handlers equally, and so do the partitions of a topic. A
+ * backlog with many partitions or slow records therefore cannot starve the rest.
  */
 export class Turns<Cursor extends Source> {
   private readonly topics = new FairQueue<FairQueue<Cursor>>()
@@ -36,12 +36,12 @@ export class Turns<Cursor extends Source> {
     return this.topics.members.flatMap((topic) => topic.value.members.map(({ value }) => value))
   }
 
-  /** Whether several cursors have records, so that their time has to be measured. */
+  /** Whether several cursors have records, in which case their handler time has to be measured. */
   get isContended(): boolean {
     return this.topics.size > 1 || (this.topics.members[0]?.value.size ?? 0) > 1
   }
 
-  /** The part of `total` that is due to a cursor with records. */
+  /** Returns the fair share of `total` for a cursor that has records. */
   shareOf(cursor: Cursor, total: number): number {
     return total / this.topics.size / this.accountOf(cursor).topic.value.size
   }
@@ -91,8 +91,8 @@ export class Turns<Cursor extends Source> {
   }
 
   /**
-   * A partition gets one complete batch per turn. Otherwise a quiet one would spend its whole share on the cost per call
-   * of tiny batches, while a busy one falls behind.
+   * Ends a call. A batch that empties its partition's buffer also ends the partition's turn. Otherwise a quiet
+   * partition would spend its whole share on the overhead of tiny batches while a busy one fell behind.
    */
   end({ topic, partition }: Account<Cursor>, durationMs: number, isCompleteBatch = false): void {
     this.topics.end(topic, durationMs)

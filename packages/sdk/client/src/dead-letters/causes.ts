@@ -1,7 +1,10 @@
 import type { DeadLetter, DeadLetterCause, DeadLetterCounts, DeadLetterList } from './types.ts'
 
 const MAX_CAUSES = 1_000
-/** A header can be as large as a record, and a message can quote one. */
+/**
+ * The length at which texts are truncated. A header can be as large as a record, and an error message can quote a whole
+ * record.
+ */
 const MAX_TEXT = 500
 const NONE: DeadLetterCounts = { total: 0, waiting: 0, sent: 0, noOrigin: 0, noPayload: 0 }
 const COUNTER = { waiting: 'waiting', sent: 'sent', 'no-origin': 'noOrigin', 'no-payload': 'noPayload' } as const

@@ -119,7 +119,7 @@ const UNREADABLE: ReadonlySet<unknown> = new Set([
   'STORE_DAMAGED',
 ])
 
-/** Dead letters can be inspected without their progress. */
+/** Explains why the send-back progress cannot be read. Dead letters can still be inspected without it. */
 function whyUnreadable(error: unknown): string {
   if ((error instanceof KafkaError || error instanceof MillraceError) && UNREADABLE.has(error.code))
     return error.message

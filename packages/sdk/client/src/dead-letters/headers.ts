@@ -4,18 +4,21 @@ import type { ConsumedRecord, RecordHeader } from '../records/record.ts'
 import { isInternal } from './origin.ts'
 import type { DeadLetter, DeadLetterFailure } from './types.ts'
 
-/** Counts how many times a record was sent back. */
+/** The header that counts how many times a record was sent back. */
 const SENT_BACK = 'millrace-sent-back'
 
-/** The headers of one failure, by their names without the prefix. */
+/** The headers that describe one failure, keyed by name without the writer's prefix. */
 type Fields = ReadonlyMap<string, Uint8Array | null>
 
 interface Writer {
-  /** Matches the keys of its headers, and captures the name. */
+  /** Matches this writer's header keys, and captures the name without the prefix. */
   readonly keys: RegExp
-  /** The same for its headers that other writers add too, and that therefore do not identify it. */
+  /** Like `keys`, for headers that other writers also add, which therefore do not identify this writer. */
   readonly sharedKeys?: RegExp
-  /** The header that is written first. Those before it belong to an earlier failure. Null if all its headers describe the attempts of one failure. */
+  /**
+   * Matches the first header that the writer adds for a failure. Preceding headers belong to an earlier failure. Null
+   * if all of the writer's headers describe attempts of the same failure.
+   */
   readonly first: RegExp | null
   /** Headers that apply even if they precede `first`. */
   readonly anywhere?: RegExp
@@ -61,12 +64,12 @@ const WRITERS: readonly Writer[] = [
     keys: /^kafka_dlt-(?!original-consumer-group$)(.*)/,
     sharedKeys: /^kafka_dlt-(original-consumer-group)$/,
     first: /^(key-)?exception-fqcn$/,
-    // Spring can be configured to write these at the first failure only.
+    // Spring can be configured to write the `original-*` headers only at the first failure.
     anywhere: /^original-/,
     failure: springFailure,
   },
   {
-    // Spring's @RetryableTopic. With its count of attempts, a record that is sent back would get no retry.
+    // Spring's @RetryableTopic. Its attempt count is stripped too, or a record that is sent back would get no retries.
     keys: /^kafka_((?:original|exception|key-exception)-.*)/,
     sharedKeys: /^(?:kafka_dlt-(?=original-consumer-group$)|retry_topic-)(.*)/,
     first: null,
@@ -86,7 +89,7 @@ function springFailure(fields: Fields): Partial<DeadLetterFailure> {
     origin: text(fields, 'original-topic'),
     originPartition: binary(fields, 'original-partition'),
     originOffset: binary(fields, 'original-offset'),
-    // Spring wraps every error of a listener in the same class.
+    // Prefer the cause, because Spring wraps every listener error in the same exception class.
     error: exception('cause-fqcn') ?? exception('fqcn'),
     message: exception('message'),
     stack: exception('stacktrace'),
@@ -105,10 +108,10 @@ const UNKNOWN: DeadLetterFailure = {
   attempts: null,
 }
 
-/** Reads the newest failure of a record. Its state is never `sent`, which the headers cannot tell. */
+/** Parses a record's most recent failure. The state is never `sent`, because headers do not record that. */
 export function parseDeadLetter(record: ConsumedRecord): DeadLetter {
   const { topic, partition, offset, timestamp, value } = record
-  // Every writer appends its headers, so the last one identifies the newest.
+  // Writers append their headers, so the last recognized header identifies the most recent writer.
   const writer = record.headers.map(detectWriter).findLast((one) => one !== undefined)
   const { fields, headers } = split(record.headers, writer)
   const failure = { ...UNKNOWN, ...writer?.failure(fields) }
@@ -129,7 +132,7 @@ function detectWriter({ key }: RecordHeader): Writer | undefined {
   return WRITERS.find(({ keys }) => keys.test(key))
 }
 
-/** Separates the headers of the newest failure from those that the record had before it. */
+/** Separates the headers of the most recent failure from the headers that the record already had. */
 function split(all: readonly RecordHeader[], writer: Writer | undefined): { fields: Fields; headers: RecordHeader[] } {
   const fields = new Map<string, Uint8Array | null>()
   if (writer === undefined) return { fields, headers: [...all] }
@@ -139,7 +142,7 @@ function split(all: readonly RecordHeader[], writer: Writer | undefined): { fiel
     const name = (writer.keys.exec(header.key) ?? writer.sharedKeys?.exec(header.key))?.[1]
     if (name === undefined) headers.push(header)
     else if (writer.first === null) {
-      // The error is that of the last attempt, and the origin that of the first: the later ones are retry topics.
+      // Take the error from the last attempt, but the origin from the first, because later origins are retry topics.
       if (!fields.has(name) || name.startsWith('original-')) fields.set(name, header.value)
     } else if (fields.has(name) || (isEarlier && writer.anywhere?.test(name) !== true)) headers.push(header)
     else {
@@ -150,15 +153,18 @@ function split(all: readonly RecordHeader[], writer: Writer | undefined): { fiel
   return { fields, headers: headers.toReversed() }
 }
 
-/** In a compacted dead letter topic, a stream uses the position of a record as the key if it has none. */
+/**
+ * Whether the key is a substitute. A stream that writes a keyless record to a compacted dead letter topic uses the
+ * record's position as the key.
+ */
 function hasSubstituteKey({ key }: ConsumedRecord, failure: DeadLetterFailure): boolean {
   const { writer, origin, originPartition, originOffset } = failure
   return writer === 'stream' && key !== null && Buffer.from(`${origin}-${originPartition}-${originOffset}`).equals(key)
 }
 
-/** The parts of a message that usually identify the record and not the problem. */
+/** The parts of an error message that usually identify the record rather than the problem. */
 const VARIABLE_PARTS = [
-  // Quoted values. The end of a long one is cut off, and an apostrophe within a word is no quote.
+  // Quoted values. A truncated value may lack its closing quote. An apostrophe inside a word is not a quote.
   /"(?:[^"\\]|\\.)*(?:"|\\?$)|`[^`]*`|[“„][^“”„]*[”“]|‘[^‘’]*’|«[^«»]*»/u,
   /(?<![\p{L}\d])'(?:[^']|(?<=[\p{L}\d])'(?=[\p{L}\d]))*'/u,
   // E-mail addresses.

@@ -1,4 +1,5 @@
-// The topic to which dead letters are sent back: whether it may get them, which records it accepts, and who reads it.
+// Inspects the origin, the topic to which dead letters are sent back: whether it is a valid target, which records it
+// accepts, and which groups read it.
 import { gzipSync } from 'node:zlib'
 import { ErrorCode, MillraceError, progressSource } from '@millrace/base'
 import type { GroupListing } from '../admin/group-descriptions.ts'
@@ -18,7 +19,9 @@ export interface Origin {
 
 export type Payload = Pick<ConsumedRecord, 'key' | 'value' | 'headers'>
 
-/** The topics of brokers, of the schema registry and of stream applications. Only their owners can write them consistently. */
+/**
+ * Matches the internal topics of brokers, the schema registry and streams, which only their owners can safely write.
+ */
 const INTERNAL = /^__|^_schemas$|-changelog$|-repartition$/
 
 export function isInternal(topic: string): boolean {
@@ -48,10 +51,13 @@ export async function describeOrigin(call: Call, name: string, source: string): 
   }
 }
 
-/** The header of a batch, and the least that a record adds to its content. */
+/** The size of a batch header plus the minimum overhead of a record. */
 const OVERHEAD_BYTES = 68
 
-/** The error that the topic's configuration predicts for a record, for a dry run. The size is an estimate, within a few bytes. */
+/**
+ * Predicts from the topic's configuration whether a record would be rejected, for a dry run. The record size is
+ * estimated to within a few bytes.
+ */
 export function expectedRejection({ name, compacted, maxBytes }: Origin, payload: Payload): KafkaError | null {
   const what = `topic ${name}`
   if (compacted === true && payload.key === null)
@@ -66,11 +72,12 @@ export function expectedRejection({ name, compacted, maxBytes }: Origin, payload
 const MAX_BATCH_BYTES = 256 << 10
 
 /**
- * Keeps the origin from aborting a transaction of several records. Queues and other `read_uncommitted` readers would receive the written ones, and again
- * when they are repeated. So batches stay well below the topic's limit, and a record that it might reject gets a transaction of its own.
+ * Splits records into transactions so that a rejected record does not abort others. Queues and other `read_uncommitted`
+ * readers would receive the aborted records, and then the resent ones as well. Batches therefore stay well below the
+ * topic's size limit, and a record that might be rejected gets its own transaction.
  */
 export class TransactionPlanner {
-  /** With an unknown limit, each record is a batch. */
+  /** The producer's batch size. If the topic's limit is unknown, each record is sent in its own batch. */
   readonly maxBatchBytes: number
   private readonly isLimitKnown: boolean
   /** The size up to which a record is known to be accepted. */
@@ -86,7 +93,10 @@ export class TransactionPlanner {
     this.acceptsNullKey = compacted === false
   }
 
-  /** Keeps the order. A run stops at a rejection, so each transaction can rely on what the earlier ones have shown. */
+  /**
+   * Splits records into transactions, in order. A run stops at the first rejection, so each transaction can assume that
+   * the topic accepted all earlier records.
+   */
   split<T extends { readonly record: Payload }>(records: readonly T[]): (readonly T[])[] {
     const parts: T[][] = [[]]
     for (const one of records) {
@@ -141,7 +151,7 @@ export async function findConsumerGroups(
   return { groups: groups.toSorted(), uncheckedGroups }
 }
 
-/** The offsets of share groups need a request of their own. */
+/** Splits groups into pages. Share groups get separate pages, because their offsets use a different API. */
 function* paginate(groups: readonly GroupListing[]): Iterable<{ isShare: boolean; page: readonly string[] }> {
   for (const [isShare, listed] of Map.groupBy(groups, ({ type }) => type === 'share'))
     for (let first = 0; first < listed.length; first += GROUPS_PER_REQUEST)

@@ -6,26 +6,29 @@ import type { SentOffsets } from './sent-offsets.ts'
 import { type Call, type Range, committedRanges, scan, countOffsets } from './topic-scan.ts'
 import type { DeadLetter, DeadLetterFilter, DeadLetterOptions, DeadLetterPosition, SendBackOptions } from './types.ts'
 
-/** How many dead letters of a partition are remembered. Those of one record are written close together. */
+/** How many dead letters per partition are remembered to detect duplicates, which are written close together. */
 const REPEAT_WINDOW = 1_000
 
 type SelectionOptions = DeadLetterOptions & Pick<SendBackOptions, 'endOffsets'>
 
 export interface Selected {
   readonly letter: DeadLetter
-  /** The position whose mark says that its record was sent back: its own, unless it repeats an earlier dead letter. */
+  /**
+   * The position at which the record is marked as sent back. For a duplicate, this is the position of the record's
+   * first dead letter.
+   */
   readonly first: DeadLetterPosition
 }
 
-/** The dead letters that match a filter, up to the end offsets at the time it was created. */
+/** The dead letters that match a filter, up to the end offsets at the time the selection was created. */
 export class Selection {
-  /** The offsets that are read. */
+  /** The number of offsets to read. */
   readonly total: number
-  /** The offsets that `last` leaves out. */
+  /** The number of offsets that the `last` option excludes. */
   readonly unread: number
-  /** By partition. */
+  /** The end offsets, indexed by partition. */
   readonly endOffsets: readonly number[]
-  /** The offsets that were read so far. */
+  /** The number of offsets read so far. */
   read = 0
   private readonly call: Call
   private readonly topic: TopicMetadata
@@ -51,7 +54,10 @@ export class Selection {
     this.unread = countOffsets(wanted) - this.total
   }
 
-  /** Batches can be empty, so that the caller can report progress. The last one is. */
+  /**
+   * Yields the matching dead letters. Batches can be empty, so that the caller can report progress, and the final batch
+   * is always empty.
+   */
   async *batches(sent: SentOffsets): AsyncGenerator<readonly Selected[], void, undefined> {
     const next = new Map(this.ranges.map(({ partition, start }) => [partition, start]))
     const matches = buildMatcher(this.filter)
@@ -76,7 +82,7 @@ function before({ partition, start, end }: Range, offset: number): Range {
   return { partition, start: Math.min(start, offset), end: Math.min(end, offset) }
 }
 
-/** Begins earlier, to find the dead letter that this one may repeat. */
+/** Returns the range to read for one dead letter. It starts before `offset`, so that duplicates are detected. */
 function upTo(range: Range, partition: number, offset: number): Range[] {
   const isInside = range.partition === partition && offset >= range.start && offset < range.end
   return isInside ? [{ partition, start: Math.max(range.start, offset - REPEAT_WINDOW), end: offset + 1 }] : []
@@ -91,7 +97,7 @@ function buildMatcher({
   except = [],
 }: DeadLetterFilter): (letter: DeadLetter) => boolean {
   const excluded = new Set(except.map(({ partition, offset }) => `${partition}:${offset}`))
-  // A list ends a long message with an ellipsis.
+  // Strip the ellipsis from a truncated message that the user copied from a listing.
   const words = cause === undefined ? undefined : asListed(cause.replace(/(?<=\S\s*)…$/, ''))
   return (letter) =>
     (origin === undefined || letter.origin === origin) &&
@@ -104,20 +110,23 @@ function buildMatcher({
       asListed(`${letter.error ?? ''}: ${letter.message ?? ''}`).includes(words))
 }
 
-/** An error as a table shows it, in lower case, so that text that is copied from there matches. */
+/** Formats an error as the listing does, in lower case, so that text copied from the listing matches. */
 function asListed(text: string): string {
   return terminalText(text.replaceAll(/\s+/g, ' ')).toLowerCase()
 }
 
 /**
- * Streams of earlier releases write a dead letter for each error, so a record that fails after `flatMap` or in two branches has several. They share the
- * mark of the first one, and the record is sent back once.
+ * Detects several dead letters for the same record, so that it is sent back only once. Streams of earlier releases
+ * write a dead letter per error, so a record that fails after `flatMap` or in two branches has several. They all share
+ * the first one's "sent" mark.
  */
 class Duplicates {
-  /** By partition, because the order in which partitions are read differs between runs. */
+  /**
+   * The recent dead letters. They are kept per partition, because each run may read partitions in a different order.
+   */
   private readonly windows = new Map<number, Map<string, DeadLetterPosition>>()
 
-  /** The position of the first dead letter of the same record, always as the same object. Call it in offset order. */
+  /** Returns the position of the record's first dead letter, always as the same object. Call it in offset order. */
   firstOccurrence(letter: DeadLetter): DeadLetterPosition {
     const { partition, offset, writer, originOffset } = letter
     if (writer !== 'stream' || originOffset === null) return { partition, offset }
@@ -129,7 +138,10 @@ class Duplicates {
   }
 }
 
-/** The position in the origin is not enough, because that topic may have been recreated. */
+/**
+ * Returns a hash that identifies the original record. Its offset is not enough, because the origin topic may have been
+ * recreated.
+ */
 function recordIdentity({ origin, originPartition, originOffset, timestamp, key, value, state }: DeadLetter): string {
   return createHash('sha256')
     .update(JSON.stringify([origin, originPartition, originOffset, timestamp, state, key?.length, value?.length]))

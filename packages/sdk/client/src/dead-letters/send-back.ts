@@ -1,5 +1,6 @@
-// Sends dead letters back exactly once. Each transaction holds records and the marks that they were sent. All runs on a topic share a transactional id,
-// and a run reads the marks again after it has fenced the others, so nobody can commit a mark that it does not know.
+// Sends dead letters back exactly once. Each transaction writes records together with their "sent" marks. All runs on a
+// topic share a transactional ID. A run rereads the marks after fencing the other runs, so it cannot miss a committed
+// mark.
 import { ErrorCode, MillraceError, timerMs } from '@millrace/base'
 import { closeOnAbort, CloseDeadline } from '../closing.ts'
 import { AbortError, KafkaError, TransactionTimeoutError } from '../errors.ts'
@@ -25,9 +26,9 @@ const TRANSACTION_RECORDS = 1_000
 const TRANSACTION_BYTES = 4 << 20
 /** When a run is stopped, its open transaction has this long to commit. After an abort, queues would receive its records twice. */
 const STOP_GRACE_MS = 5_000
-/** With a rate, the records of a second are spread over this many transactions. */
+/** With a rate limit, each second's records are spread over this many transactions. */
 const TRANSACTIONS_PER_SECOND = 4
-/** The limit of the topic decides which records are too large, and not that of the producer. */
+/** The producer's size limit. It is high, so that only the topic's limit decides which records are too large. */
 const MAX_RECORD_BYTES = 128 << 20
 
 /** The errors that are about a single record. */
@@ -51,7 +52,7 @@ interface Outgoing extends DeadLetterPosition, Pick<Selected, 'first'> {
 export async function sendBack(call: Call, topic: string, options: SendBackOptions): Promise<SendBackResult> {
   const source = await call.client.admin.describeTopic(topic, call.options).catch(rethrowNeeding('read'))
   const origin = await describeOrigin(call, options.origin, topic)
-  // Dead letters of other origins are counted, so that the result says what it left out.
+  // Select all origins, so that the result can report how many dead letters of other origins were skipped.
   const selection = await Selection.of(call, source, { ...options, origin: undefined, last: undefined })
   const marks = new SentOffsets(call, source)
   await marks.loadVerified()
@@ -76,14 +77,14 @@ class SendBackRun {
   /** Aborts the open transaction. */
   private readonly overdue = new AbortController()
   private readonly skipped = { alreadySent: 0, noPayload: 0, noOrigin: 0, otherOrigin: 0 }
-  /** The `first` of each dead letter that this run sends. */
+  /** The `first` position of each dead letter that this run sends, used to skip duplicates. */
   private readonly taken = new WeakSet<DeadLetterPosition>()
   private sent = 0
   private rejected: SendBackResult['rejected'] = null
   private producer: Producer | null = null
   /** The offset of the last committed mark. */
   private markOffset = -1
-  /** When the rate allows the next transaction. */
+  /** The earliest time at which the rate limit allows the next transaction. */
   private nextAtMs = 0
 
   constructor(call: Call, deps: RunDeps, options: SendBackOptions) {
@@ -138,7 +139,7 @@ class SendBackRun {
     if (batch.length > 0) yield batch
   }
 
-  /** Counts a dead letter that is not to be sent, and returns whether it is one. */
+  /** Returns whether a dead letter must be skipped, and if so, counts it under the reason. */
   private skip({ letter: { state, origin }, first }: Selected): boolean {
     if (state === 'no-origin') this.skipped.noOrigin++
     else if (origin !== this.deps.origin.name) this.skipped.otherOrigin++
@@ -165,20 +166,20 @@ class SendBackRun {
     for (const part of this.planner.split(unsent)) if (this.rejected === null) await this.commit(producer, part)
   }
 
-  /** Deferred until there is a record to send, so that a run without any changes nothing. */
+  /** Fences other runs. This is deferred until there is a record to send, so that an empty run changes nothing. */
   private async takeOver(): Promise<Producer> {
     const { marks } = this.deps
     await marks.create()
     this.producer = this.call.client.producer({
       transactionalId: marks.transactionalId,
       injectTraceContext: false,
-      // A record may have fitted into its topic only with compression. Every client can read gzip.
+      // Compress, because the record may fit into its topic only when compressed. Every client can read gzip.
       compression: 'gzip',
       lingerMs: 0,
       maxBatchBytes: this.planner.maxBatchBytes,
       bufferBytes: MAX_RECORD_BYTES,
     })
-    // A transaction begins only when the previous producer is fenced and its transaction has ended.
+    // An empty transaction waits until the previous producer is fenced and its transaction has ended.
     await this.producer.transaction(() => undefined, this.call.options)
     await marks.loadFinal()
     return this.producer
@@ -197,7 +198,7 @@ class SendBackRun {
     return options.signal === undefined ? cluster.signal : AbortSignal.any([cluster.signal, options.signal])
   }
 
-  /** If a record is rejected, it bisects the batch to commit exactly the records before it. */
+  /** Sends a batch in a transaction. If a record is rejected, bisects the batch to commit all records before it. */
   private async commit(producer: Producer, batch: readonly Outgoing[]): Promise<void> {
     const { signal } = this.options
     if (signal?.aborted === true) throw new AbortError('sending dead letters back', signal)
@@ -205,9 +206,10 @@ class SendBackRun {
     try {
       this.markOffset = await producer.transaction(
         async (transaction) => {
-          // If the marks cannot be written, no record is.
+          // Write the marks first, so that no record is sent if they cannot be written.
           const marks = await Promise.all(records.map((record) => transaction.send(record)))
-          // Not awaited, so that the transaction fails with the first error and not with one that follows from it.
+          // The sends are not awaited, so that the transaction fails with the first error rather than a follow-up
+          // error.
           for (const { record } of batch) void transaction.send(record)
           return marks.at(-1)?.offset ?? -1
         },
@@ -240,7 +242,7 @@ class SendBackRun {
   }
 }
 
-/** Copies the bytes, so that a batch does not keep the fetched data of all the records that a filter has passed over. */
+/** Builds the record to send. Its bytes are copied, so that they do not keep filtered-out records in memory. */
 function outgoing({ letter, first }: Selected, origin: Origin): Outgoing {
   const copy = (bytes: Uint8Array | null): Uint8Array | null => (bytes === null ? null : new Uint8Array(bytes))
   const { partition, offset, key, value, originPartition } = letter
@@ -251,14 +253,14 @@ function outgoing({ letter, first }: Selected, origin: Origin): Outgoing {
 }
 
 function explainError(error: unknown): unknown {
-  // Every record of a run has the current time.
+  // Records are sent back with the current time, so a rejected timestamp points to clock skew.
   if (error instanceof KafkaError && error.code === ErrorCode.INVALID_TIMESTAMP)
     return new MillraceError('REQUEST_REFUSED', `A broker rejected the current time as a timestamp: ${error.message}`, {
       cause: error,
       fix: 'Synchronize the clock of this machine with those of the brokers. Then run again.',
     })
   const isFenced = error instanceof KafkaError && error.code === ErrorCode.PRODUCER_FENCED
-  // Until the new producer has its epoch, the old one cannot tell its fencing from a timeout.
+  // Until the new producer has its epoch, fencing looks like a transaction timeout to the old producer.
   const isAborted = error instanceof TransactionTimeoutError
   if (!isFenced && !isAborted) return error
   const message = `Another run has started to send back dead letters of this topic${isAborted ? ', or a transaction timed out' : ''}.`

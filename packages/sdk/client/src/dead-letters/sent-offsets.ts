@@ -1,8 +1,8 @@
-// Which dead letters of a topic were sent back: one bit per offset, in the compacted topic TOPIC.sent-back. Committed group offsets would not do: they
-// expire, and they cannot express the gaps that a filter leaves.
+// Tracks which dead letters were sent back, with one bit per offset in the compacted topic TOPIC.sent-back. Committed
+// group offsets would not work: they expire, and they cannot express the gaps that a filter leaves.
 //
-// A record holds one page of bits. Its key is TOPIC_ID/PARTITION/PAGE. Its value is the number of pages that the topic id has so far, as 4 bytes, and
-// then the bits. The number reveals pages that were deleted.
+// Each record holds one page of bits under the key TOPIC_ID/PARTITION/PAGE. The value is the current page count for the
+// topic ID (4 bytes), followed by the bits. The count is used to detect deleted pages.
 import { ErrorCode, getOrInsert, MillraceError, progressTopic, ZERO_UUID } from '@millrace/base'
 import { inheritedReplicationFactor } from '../admin/original-replicas.ts'
 import { type TopicOrigin, topicOrigin } from '../admin/topic-origin.ts'
@@ -20,12 +20,15 @@ const KEY = /^[^/]+\/\d+\/\d+$/
 /** The stored progress of one dead letter topic. */
 export class SentOffsets {
   readonly name: string
-  /** The same for all runs on a topic, so that a run fences the previous one. */
+  /** All runs on a topic share this ID, so each run fences the previous one. */
   readonly transactionalId: string
   private readonly call: Call
   private readonly source: TopicMetadata
   private pages = new Map<string, Buffer>()
-  /** Whether the pages were found under the ID of the topic that this one is a copy of. The next commit stores all of them under its own. */
+  /**
+   * Whether the pages are stored under the ID of the topic that this one was mirrored from. If so, the next commit
+   * rewrites them all under this topic's ID.
+   */
   private areInherited = false
   private exists = false
 
@@ -77,10 +80,13 @@ export class SentOffsets {
     await this.read(await cluster.topicWith(0, this.name, options.signal), 'latest')
   }
 
-  /** Waits for the marker that commits the record at this offset. It is written asynchronously, and `load` sees nothing before. */
+  /**
+   * Waits for the commit marker of the record at `offset`. Markers are written asynchronously, and `load` cannot see
+   * the record until then.
+   */
   async awaitVisible(offset: number): Promise<void> {
     const topic = this.call.cluster.cachedTopic(this.name)
-    // The records are sent, whatever happens here.
+    // Errors are ignored, because the records have already been sent.
     if (topic !== null) await committedRanges(this.call, topic, offset + 1).catch(() => undefined)
   }
 
@@ -88,7 +94,7 @@ export class SentOffsets {
   async loadVerified(): Promise<void> {
     if (this.source.topicId === ZERO_UUID)
       throw refusal(`Topic ${this.source.name} has no topic id.`, 'Use brokers of Apache Kafka 2.8 or later.')
-    // A run creates the topic before it uses the transactional id, so they are looked up in the opposite order.
+    // A run creates the topic before it uses the transactional ID. Check them in reverse order to avoid a race.
     const { client, options } = this.call
     const absent = [ErrorCode.TRANSACTIONAL_ID_NOT_FOUND, ErrorCode.UNSUPPORTED_VERSION]
     const used = await ignoreErrors(absent, client.admin.transactions.describe([this.transactionalId], options)).catch(
@@ -96,16 +102,16 @@ export class SentOffsets {
     )
     await this.load()
     if (this.exists) await this.checkRetention()
-    // The controller knows a topic that another run has just created, while a broker may not.
+    // Check with the controller, because a broker may not yet know a topic that another run has just created.
     else if ((await this.create({ validateOnly: true })) && used !== null)
       throw this.lost('was deleted', `On Millrace, run "millrace topic undelete ${this.name}". `)
   }
 
-  /** Resolves with whether the topic was missing. */
+  /** Creates the progress topic if necessary. Resolves with whether it was missing. */
   async create({ validateOnly = false } = {}): Promise<boolean> {
     if (this.exists) return false
     const { client, options } = this.call
-    // The default is often one replica, and an empty replacement of its disk would look as if nothing was sent.
+    // The default replication factor is often 1. Losing that disk would make it look as if nothing had been sent.
     const replicationFactor = await inheritedReplicationFactor(client.admin, this.source)
     const copies = replicationFactor > 1 ? { replicationFactor } : {}
     const topic = { name: this.name, partitions: 1, ...copies, configs: { 'cleanup.policy': 'compact' } }
@@ -141,7 +147,10 @@ export class SentOffsets {
     this.areInherited = origin !== null
   }
 
-  /** What `millrace migrate`, which keeps offsets, has copied the dead letters from; null unless both topics are copies. Rejects until both are promoted. */
+  /**
+   * Returns the topic from which `millrace migrate` mirrored the dead letters at the same offsets. Returns null unless
+   * both the dead letter topic and its progress topic were mirrored. Rejects until both are promoted.
+   */
   private async origin(): Promise<TopicOrigin | null> {
     const { client, options } = this.call
     const originOf = async (topic: string): Promise<TopicOrigin | null> => {
@@ -180,7 +189,11 @@ export class SentOffsets {
     return { key, byte: COUNT_BYTES + (index >> 3), bit: 1 << (index & 7) }
   }
 
-  /** A mirrored or restored topic has a new id, like a recreated one, but the old dead letters. Timestamps cannot tell them apart: a copy may get new ones. */
+  /**
+   * Builds the error for progress stored under another topic ID. The topic may be a mirrored or restored copy with the
+   * same dead letters, or a recreated topic with new ones. Timestamps cannot decide this, because copying may change
+   * them.
+   */
   private ofOtherTopic(): MillraceError {
     return new MillraceError(
       'STORE_DAMAGED',
@@ -200,7 +213,7 @@ export class SentOffsets {
   }
 }
 
-/** A failover can lose dead letters and keep their marks. Their offsets then belong to new dead letters. */
+/** Clears the marks of dead letters that were lost in a failover, because new dead letters reuse their offsets. */
 function unmarkLost(key: string, page: Buffer, { endOffsets }: TopicOrigin): void {
   const [partition = 0, number = 0] = key.split('/').slice(-2).map(Number)
   const kept = Math.max(0, (endOffsets[partition] ?? Number.POSITIVE_INFINITY) - number * PAGE_OFFSETS)

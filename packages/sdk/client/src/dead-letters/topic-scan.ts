@@ -33,7 +33,7 @@ export interface Range {
   readonly end: number
 }
 
-/** The committed records of each partition. Waits until the transactions that are open below `stableTo` have ended. */
+/** Returns each partition's range of committed records. Waits for open transactions below `stableTo` to end. */
 export async function committedRanges(
   call: Call,
   topic: TopicMetadata,
@@ -60,7 +60,10 @@ export function countOffsets(ranges: readonly Range[]): number {
   return ranges.reduce((sum, { start, end }) => sum + end - start, 0)
 }
 
-/** Reads the ranges with `read_committed`, in batches of one partition. Rejects unless it has read all of them, from the topic with this id. */
+/**
+ * Reads the ranges with `read_committed`, in single-partition batches. Rejects if it cannot read them completely, or if
+ * the topic ID has changed.
+ */
 export async function* scan(
   { client, options }: Call,
   { name: topic, topicId }: TopicMetadata,
@@ -74,7 +77,7 @@ export async function* scan(
   let isIdentified = false
   try {
     for await (const batch of consumer.batches()) {
-      // The consumer detects a recreation after its start, but not one just before it.
+      // Check the topic ID, because the consumer cannot detect that the topic was recreated just before it started.
       isIdentified ||= (await client.admin.describeTopic(topic, options)).topicId === topicId
       if (!isIdentified)
         throw new KafkaError(ErrorCode.UNKNOWN_TOPIC_ID, `topic ${topic}`, 'it was deleted and recreated')
@@ -89,7 +92,7 @@ export async function* scan(
   } finally {
     consumer.close()
   }
-  // The iteration of a closed consumer ends without an error.
+  // A closed consumer ends its iteration without an error, so check that the scan is complete.
   if (options.signal?.aborted === true) throw new AbortError(`reading topic ${topic}`, options.signal)
   const reached = new Map(consumer.position.map(({ partition, offset }) => [partition, offset]))
   if (assign.some(({ partition, to }) => (reached.get(partition) ?? -1) < to))
@@ -107,7 +110,7 @@ export async function ignoreErrors<T>(codes: readonly ErrorCode[], request: Prom
   }
 }
 
-/** The configuration of a topic. Without permission to describe it, warns about the check that is skipped, and resolves with null. */
+/** Fetches a topic's configuration. If access is denied, warns that a check is skipped and resolves with null. */
 export async function fetchTopicConfig(
   { client, cluster, options }: Call,
   topic: string,

@@ -6,7 +6,7 @@ export interface DeadLetterPosition {
   readonly offset: number
 }
 
-/** The newest failure of a record, as its headers describe it. What they do not say is null. */
+/** A record's most recent failure, parsed from its headers. Fields that the headers omit are null. */
 export interface DeadLetterFailure {
   /** The kind of program that wrote the dead letter. `connector` includes Kafka Connect. */
   readonly writer: 'consumer' | 'connector' | 'stream' | 'share-group' | 'spring' | null
@@ -24,8 +24,12 @@ export interface DeadLetterFailure {
 }
 
 /**
- * `waiting`: it can be sent back. `sent`: it was sent back. `no-origin`: its headers name no topic, or an internal one. `no-payload`: its writer did
- * not copy the key and the value.
+ * The state of a dead letter:
+ *
+ * - `waiting`: it can be sent back.
+ * - `sent`: it was sent back.
+ * - `no-origin`: its headers name no origin topic, or an internal one.
+ * - `no-payload`: its writer did not copy the key and the value.
  */
 export type DeadLetterState = 'waiting' | 'sent' | 'no-origin' | 'no-payload'
 
@@ -33,7 +37,7 @@ export type DeadLetterState = 'waiting' | 'sent' | 'no-origin' | 'no-payload'
 export interface DeadLetter extends ConsumedRecord, DeadLetterFailure {
   /** The headers of the original record, without those that describe this failure. */
   readonly headers: readonly RecordHeader[]
-  /** The id of its cause. */
+  /** The ID of the `DeadLetterCause` that this dead letter belongs to. */
   readonly cause: string
   readonly state: DeadLetterState
   /** How many times the record had been sent back before this failure. */
@@ -42,7 +46,7 @@ export interface DeadLetter extends ConsumedRecord, DeadLetterFailure {
 
 /** Selects dead letters. A dead letter must match all properties that are set. */
 export interface DeadLetterFilter {
-  /** The id of a cause, or text that the error class or the message contains, in any case. */
+  /** A cause ID, or text to search for in the error class and message (case-insensitive). */
   readonly cause?: string | undefined
   /** The topic from which the records were read. */
   readonly origin?: string | undefined
@@ -56,11 +60,11 @@ export interface DeadLetterFilter {
   readonly except?: readonly DeadLetterPosition[] | undefined
 }
 
-/** How far a call is. `read` and `total` count offsets, so they include transaction markers. */
+/** The progress of a call. `read` and `total` count offsets, so they include transaction markers. */
 export interface DeadLetterProgress {
   readonly read: number
   readonly total: number
-  /** The records that were sent back so far. */
+  /** The number of records sent back so far. */
   readonly sent: number
 }
 
@@ -70,11 +74,11 @@ export interface DeadLetterOptions extends DeadLetterFilter {
   readonly last?: number | undefined
   /** Called after each batch. */
   readonly onProgress?: ((progress: DeadLetterProgress) => void) | undefined
-  /** The call rejects with `AbortError` when it is aborted. */
+  /** Aborting this signal makes the call reject with `AbortError`. */
   readonly signal?: AbortSignal | undefined
 }
 
-/** Numbers of dead letters: all, and by `DeadLetterState`. */
+/** Dead letter counts, in total and per `DeadLetterState`. */
 export interface DeadLetterCounts {
   readonly total: number
   readonly waiting: number
@@ -83,10 +87,13 @@ export interface DeadLetterCounts {
   readonly noPayload: number
 }
 
-/** Dead letters with the same `writer`, `failedIn`, `origin` and `error`, whose messages differ only in numbers and ids. `message` is that of the newest. */
+/**
+ * A group of dead letters with the same `writer`, `failedIn`, `origin` and `error`, whose messages differ only in
+ * numbers and IDs. `message` comes from the newest dead letter.
+ */
 export interface DeadLetterCause
   extends DeadLetterCounts, Pick<DeadLetterFailure, 'writer' | 'failedIn' | 'origin' | 'error' | 'message'> {
-  /** Eight hexadecimal digits, the same in every call. */
+  /** An ID of eight hexadecimal digits that is stable across calls. */
   readonly id: string
   readonly firstTimestamp: number
   readonly lastTimestamp: number
@@ -98,17 +105,20 @@ export interface DeadLetterList extends DeadLetterCounts {
   readonly topic: string
   /** The first 1,000 causes that were found, the most frequent first. */
   readonly causes: readonly DeadLetterCause[]
-  /** Dead letters of further causes. The counts include them. */
+  /** The number of dead letters whose cause did not fit into `causes`. The totals include them. */
   readonly ungrouped: number
-  /** Offsets that were not read because of `last`. */
+  /** The number of offsets that were not read because of the `last` option. */
   readonly unread: number
-  /** Why the progress could not be read, in which case sent dead letters count as waiting; normally null. */
+  /** The reason why the send-back progress could not be read, or null. If set, sent dead letters count as waiting. */
   readonly sentUnknown: string | null
 }
 
 /** Options of `deadLetters.sendBack`. */
 export interface SendBackOptions extends Omit<DeadLetterOptions, 'last'> {
-  /** The topic that gets its records back. It is required because anyone who can write a dead letter can name any topic in its headers. */
+  /**
+   * The topic to send records back to. It must be given explicitly, because anyone who can write a dead letter can name
+   * any topic in its headers.
+   */
   readonly origin: string
   /** Changes nothing, and returns what a real run would do. */
   readonly dryRun?: boolean | undefined
@@ -126,7 +136,10 @@ export interface SendBackResult {
   readonly sent: number
   /** For each partition of the dead letter topic, the offset before which the run ends. */
   readonly endOffsets: readonly number[]
-  /** The dead letters that match the filter but were not sent. `otherOrigin` counts those that match it except for `origin`. */
+  /**
+   * Counts of the dead letters that match the filter but were not sent. `otherOrigin` counts those that match
+   * everything except `origin`.
+   */
   readonly skipped: {
     readonly alreadySent: number
     readonly noPayload: number
@@ -135,7 +148,10 @@ export interface SendBackResult {
   }
   /** The dead letter that the origin rejected, at which the run stopped; null if the run is complete. */
   readonly rejected: (DeadLetterPosition & { readonly message: string; readonly fix: string }) | null
-  /** Whether the origin is compacted: there a record replaces a newer value of its key. Null without permission to describe its configuration. */
+  /**
+   * Whether the origin is compacted, in which case a resent record overwrites any newer value of its key. Null if the
+   * caller may not describe the topic's configuration.
+   */
   readonly compacted: boolean | null
   /** The groups that read the origin, among those that the caller may describe. Each of them receives the records. */
   readonly groups: readonly string[]

@@ -18,7 +18,7 @@ export interface CallbacksDeps {
   readonly fail: (error: unknown) => void
 }
 
-/** Calls the application's callbacks. None of them throws or rejects here: an error stops the consumer. */
+/** Calls the application's callbacks. If a callback fails, the consumer stops, and the error is not rethrown. */
 export class Callbacks {
   readonly onFetch: ((event: FetchEvent) => void) | undefined
   readonly onMembership: ((event: MembershipEvent) => void) | undefined
@@ -34,7 +34,7 @@ export class Callbacks {
     this.onMembership = onMembership && ((event) => void this.run(() => onMembership(event)))
   }
 
-  /** Whether a callback has not completed. */
+  /** Whether any callback is still running. */
   get isRunning(): boolean {
     return this.running > 0
   }

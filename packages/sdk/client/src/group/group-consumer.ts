@@ -41,7 +41,7 @@ import { OffsetRenewal } from './offsets/offset-renewal.ts'
 import { TransactionProgress } from './offsets/transaction-progress.ts'
 import { type GroupConsumerOptions, type GroupSettings, groupSettings } from './options.ts'
 
-/** How the application consumes. `batches()` is a loop, too, and `runBatches` a run. */
+/** How the application consumes records. `loop` includes `batches()`, and `run` includes `runBatches`. */
 type Mode = 'loop' | 'run' | 'transactions'
 
 /**
@@ -55,9 +55,9 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
   private readonly cluster: Cluster
   private readonly settings: GroupSettings
   private readonly fetchPool: ConnectionPool
-  /** Heartbeats and commits. */
+  /** The connections for heartbeats and commits. */
   private readonly coordinatorPool: ConnectionPool
-  /** Requests that wait for the other members of a classic group. */
+  /** The connections for requests that wait for the other members of a classic group. */
   private readonly joinPool: ConnectionPool
   private readonly shutdown: Shutdown
   private readonly stopped: AbortSignal
@@ -155,9 +155,12 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
   }
 
   /**
-   * Null while this member is certain to own its partitions. If its session may have expired, after a process pause or while the coordinator is unreachable, a promise that resolves
-   * when the coordinator has responded or the consumer is closed. Partitions that may be lost are reported to `onRebalance` first. No records are delivered meanwhile; an application that buffers
-   * records and writes them later should wait, too.
+   * Returns null while this member is certain to own its partitions. If its session may have expired, after a process
+   * pause or while the coordinator is unreachable, returns a promise that resolves when the coordinator responds or the
+   * consumer is closed. Partitions that may be lost are reported to `onRebalance` first.
+   *
+   * No records are delivered while the promise is pending. An application that buffers records should also await it
+   * before writing them.
    */
   membershipConfirmed(): Promise<void> | null {
     return this.member.awaitConfirmation(this.cluster.world.wallMs())
@@ -250,7 +253,7 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     await handleInTransactions({ world, loop, progress, signal, closed: this.leaving.signal }, producer, traced)
   }
 
-  /** What this member has handled, in the form that `commitOffsets` of a transaction reads. */
+  /** This member's handled offsets, for passing to a transaction's `commitOffsets`. */
   get progress(): GroupProgress {
     if (this.mode === 'run')
       throw refusal(
@@ -265,10 +268,18 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
   }
 
   /**
-   * Commits all handled records, and the one that the loop is currently handling, unless a callback such as `onRevoke` is running. With `offsets` it commits those instead, for applications with
-   * `commit: 'manual'` that store records later. Offsets of lost partitions are skipped. If a partition was assigned to this member again, so are offsets below
-   * the one at which it resumed, because other members have consumed past them; `seek` allows them. So are offsets from before a loss that it has not reached again.
-   * `force` skips none of them, at the risk of undoing another member's commits. With `runInTransactions`, a call without offsets does nothing.
+   * Commits all handled records. The loop's current record is included, unless a callback such as `onRevoke` is
+   * running. With `runInTransactions`, a call without offsets does nothing.
+   *
+   * With `offsets`, commits those instead, for applications that use `commit: 'manual'` and store records later. The
+   * following offsets are skipped:
+   *
+   * - Offsets of lost partitions.
+   * - In a regained partition, offsets below the resume position, because other members have consumed past them. A
+   *   `seek` allows them again.
+   * - Offsets from before a partition was lost that this member has not reached again.
+   *
+   * `force` commits them anyway, at the risk of undoing another member's commits.
    */
   commit(offsets?: readonly NewOffset[], options?: { readonly force?: boolean }): Promise<void> {
     if (offsets !== undefined) return this.commits.commitOffsets(offsets, options)
@@ -314,7 +325,7 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
       awaitConfirmation: (wallMs: number) => this.member.awaitConfirmation(wallMs),
       recreated: (owner: OwnedPartition) => this.recreated(owner),
     }
-    // A member waits for its partitions indefinitely, and the group discovers new ones.
+    // A group member never gives up on a partition, and leaves the discovery of new partitions to the group.
     const fetchSettings = {
       ...settings,
       onFetch: this.callbacks.onFetch,
@@ -343,7 +354,7 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
 
   private async join(deadLetter: string | undefined, retries: DelayedRetries | null): Promise<void> {
     const given = retries === null ? this.settings.topics : await retries.prepare(this.settings.topics)
-    // A consumer that read its own dead letters would write each of them again, until the disks are full.
+    // Exclude the dead letter topic. A consumer that read its own dead letters would loop until the disks are full.
     const subscribed = new SubscribedTopics(this.cluster, given, (topic) => topic === deadLetter)
     await subscribed.checkAccess(this.settings.group, this.stopped)
     const topics = await subscribed.names()
@@ -364,7 +375,7 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
   private readonly knownLag = (): readonly MemberLag[] =>
     knownLag(this.fetchLoop.owned).map((lag) => ({ group: this.settings.group, ...lag }))
 
-  /** The offsets of the deleted topic do not apply to the new one. */
+  /** Handles a recreated topic, to which the deleted topic's offsets do not apply. */
   private recreated(owner: OwnedPartition): void {
     const { topic, partition } = owner
     owner.committed = -1
@@ -389,7 +400,7 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     if (!timedOut.aborted) this.member.markAllRevoked()
     await this.renewal.renewBeforeLeaving(timedOut)
     this.leaving.abort()
-    // A JoinGroup that waits for the other members is aborted.
+    // Abort any JoinGroup request that is waiting for the other members.
     this.joinPool.close()
     await this.member.leave()
   }

@@ -16,9 +16,12 @@ import type { GroupOffsets } from './offsets/group-offsets.ts'
 import type { GroupSettings } from './options.ts'
 
 const RETRY_MS = 500
-/** A committed offset is validated against its topic's id and leader epochs. Older metadata may lack those that another member has seen. */
+/**
+ * The maximum age of the metadata used to validate a committed offset. Older metadata may lack a topic ID or leader
+ * epoch that another member has seen.
+ */
 const FRESH_MS = 1_000
-/** Before a partition is revoked, records that later ones have overtaken are dispatched for at most this time. */
+/** How long a revocation keeps dispatching records that later records have overtaken. */
 const DRAIN_MS = 15_000
 
 export interface GroupPartitionsDeps {
@@ -41,9 +44,12 @@ export class GroupPartitions implements RebalanceListener {
   readonly lost: LostPartitions
   private readonly deps: GroupPartitionsDeps
   private readonly settings: GroupSettings
-  /** The partitions that this member has owned before, by name, with `lostAt` for their next ownership. */
+  /** Maps the name of each previously owned partition to the `lostAt` offset to use if it is assigned again. */
   private readonly previouslyOwned = new Map<string, number>()
-  /** The application is called once per partition, even if the consumer is closed meanwhile: it would otherwise store its buffered records twice. */
+  /**
+   * Ensures that `onRevoke` is called once per partition, even if the consumer closes meanwhile. A second call would
+   * make the application store its buffered records twice.
+   */
   private readonly onRevokeCalls = new WeakMap<OwnedPartition, Promise<unknown>>()
 
   constructor(deps: GroupPartitionsDeps, settings: GroupSettings) {
@@ -57,7 +63,7 @@ export class GroupPartitions implements RebalanceListener {
     return this.deps.fetchLoop.scheduler.mode.isInterruptible === true && this.lost.hasCalls
   }
 
-  /** Throws `KafkaError` for a partition that is not assigned, unless a handler cannot know yet that it is lost. */
+  /** Pauses a partition. Throws `KafkaError` if it is not assigned, unless it was lost while a handler was running. */
   pause(topicPartition: TopicPartition): void {
     const { fetchLoop } = this.deps
     const isLost = fetchLoop.find(topicPartition) === undefined && this.lost.find(topicPartition) !== undefined
@@ -71,7 +77,10 @@ export class GroupPartitions implements RebalanceListener {
     this.deps.fetchLoop.changed()
   }
 
-  /** Waits only for the group's first response: one partition must not keep the others from being read or revoked. */
+  /**
+   * Starts the partitions, but waits only for the first committed offset response, so that one unresolved partition
+   * cannot keep the others from being read or revoked.
+   */
   async onPartitionsAssigned(partitions: readonly TopicPartition[]): Promise<void> {
     const { cluster, fetchLoop, signal } = this.deps
     const ownedPartitions = partitions.map((topicPartition) => {
@@ -113,7 +122,7 @@ export class GroupPartitions implements RebalanceListener {
     for (const owned of lost) this.remove(owned, 'lost')
   }
 
-  /** Stops dispatching records of these partitions, even those that later ones have overtaken. */
+  /** Stops dispatching all records of these partitions, including records that a drain would still dispatch. */
   stopDispatching(ownedPartitions: readonly OwnedPartition[]): void {
     for (const owned of ownedPartitions) if (owned.isHeld) owned.state = 'stopped'
     this.deps.fetchLoop.changed()
@@ -131,7 +140,7 @@ export class GroupPartitions implements RebalanceListener {
     while (!fetchLoop.isClosed) {
       this.stopDispatching(busy.filter(isDrained))
       busy = busy.filter((owned) => !isDrained(owned))
-      // What was not committed is read again by the next owner.
+      // A failed commit loses nothing, because the next owner reads the records again.
       if (this.settings.commit === 'handled')
         await committer.commit(held()).catch((error: unknown) => {
           if (isAccessError(error)) this.deps.fail(error)
@@ -141,11 +150,14 @@ export class GroupPartitions implements RebalanceListener {
     }
     this.callOnRevoke(held())
     await Promise.all(held().map(async (owned) => this.onRevokeCalls.get(owned)))
-    // A commit that is retried after the partition was assigned to another member would overwrite that member's commits.
+    // Wait for pending commits. A retry after the partition has moved would overwrite the new owner's commits.
     await committer.ended
   }
 
-  /** Commits the group's start offsets in new partitions, until the consumer closes. Otherwise a restart would begin at a later end offset. */
+  /**
+   * Commits the start offsets of new partitions until the consumer closes. Without this, a restart would begin at a
+   * later log end offset and skip records.
+   */
   async commitStartOffsets(): Promise<void> {
     const { cluster, fetchLoop, committer, signal } = this.deps
     const uncommitted = (): readonly OwnedPartition[] =>
@@ -170,7 +182,7 @@ export class GroupPartitions implements RebalanceListener {
     )
     if (pending.length === 0) return
     const partitions = pending.map(({ topic, partition }) => ({ topic, partition }))
-    // The callback runs only after it is recorded: the application may throw or close the consumer, which revokes again.
+    // Record the call before running it, because the callback may throw or close the consumer, which revokes again.
     const call = Promise.resolve(partitions).then(this.deps.onRevoke)
     for (const owned of pending) this.onRevokeCalls.set(owned, call)
   }
@@ -187,8 +199,8 @@ export class GroupPartitions implements RebalanceListener {
   }
 
   /**
-   * Starts the partitions whose committed offset is known. For the others, a broker does not know the topic yet, or a transactional offset commit is pending.
-   * Never rejects.
+   * Starts the partitions whose committed offset is available. An offset is unavailable while a broker does not know
+   * the topic or a transactional offset commit is pending. Never rejects.
    */
   private async initWithCommittedOffsets(
     ownedPartitions: readonly OwnedPartition[],
@@ -197,7 +209,7 @@ export class GroupPartitions implements RebalanceListener {
     const { cluster, offsets, groupStart, fetchLoop } = this.deps
     try {
       if (refreshed.length > 0) await cluster.refresh(refreshed)
-      // An offset belongs to a topic, not to a name, so the topic's id has to be known first.
+      // The topic ID must be known first, because an offset is not valid for a recreated topic with the same name.
       const known = ownedPartitions.filter(isInitializing).flatMap((owned) => {
         const { topic, partition } = owned
         const topicId = cluster.cachedTopic(topic)?.topicId
@@ -225,7 +237,7 @@ export class GroupPartitions implements RebalanceListener {
     owned.mustCommitStart = offset < 0 && groupStart.mustCommit(topic)
     if (offset < 0)
       return owned.replaceCursor({ topicId, unresolvedStart: groupStart.startPosition({ topic, partition, topicId }) })
-    // An epoch that the partition has not reached comes from another cluster, from which the offset was copied.
+    // An epoch above the partition's current epoch means that the offset was copied from another cluster.
     const isOwn = leaderEpoch <= (cluster.cachedTopic(topic)?.partitions[partition]?.leaderEpoch ?? -1)
     owned.replaceCursor({
       topicId,
@@ -234,7 +246,10 @@ export class GroupPartitions implements RebalanceListener {
     })
   }
 
-  /** The partitions of a deleted topic are revoked soon, unless it reappears. */
+  /**
+   * Stops the consumer unless the error is transient. An unknown topic counts as transient, because either it reappears
+   * or the group soon revokes its partitions.
+   */
   private failUnlessTransient(error: unknown): void {
     const isUnknown = error instanceof KafkaError && error.code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
     if (!isUnknown && !mayContinue(error) && !this.deps.signal.aborted) this.deps.fail(needing('read', error))

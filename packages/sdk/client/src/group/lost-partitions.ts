@@ -5,10 +5,12 @@ import type { TopicPartition } from '../records/topic-partition.ts'
 import type { ClientWorld } from '../world.ts'
 import type { Callbacks } from './callbacks.ts'
 
-/** How long a partition that returns waits for the aborted handler calls of its previous ownership. */
+/** How long a regained partition waits for the handler calls that were aborted when it was lost. */
 const ABORTED_CALLS_MS = 30_000
 
-/** Keeps handler calls that still run for a lost partition from disturbing its next ownership. */
+/**
+ * Tracks handler calls that still run for lost partitions, so that they do not interfere if a partition is regained.
+ */
 export class LostPartitions {
   private readonly world: ClientWorld
   private readonly fetchLoop: FetchLoop
@@ -27,12 +29,15 @@ export class LostPartitions {
     this.lost = [...this.lost, ...partitions].filter(({ running }) => running > 0)
   }
 
-  /** The last lost ownership of a partition whose records the application is still handling. */
+  /** Returns the most recently lost assignment of a partition that still has running handler calls. */
   find({ topic, partition }: TopicPartition): OwnedPartition | undefined {
     return this.lost.findLast((lost) => lost.running > 0 && lost.topic === topic && lost.partition === partition)
   }
 
-  /** Holds back the records of a new ownership until the aborted calls have ended. A loop cannot overlap itself. */
+  /**
+   * Holds back a regained partition until its aborted handler calls have ended. A `for await` loop is sequential, so it
+   * needs no such wait.
+   */
   async awaitCalls(owner: OwnedPartition): Promise<void> {
     const { fetchLoop } = this
     const isFree = (): boolean => !owner.isHeld || this.find(owner) === undefined
@@ -49,9 +54,11 @@ export class LostPartitions {
   }
 
   /**
-   * Returns the offset to report if a seek comes from a call for a lost partition, and otherwise null. Such a seek must
-   * be ignored, because it would undo the commits of other members. If the partition has returned, the seek is
-   * recognized by its offset, until the first new record is dispatched. A seek from `onRebalance` always applies.
+   * Detects a seek by a handler whose partition was lost. Such a seek must be ignored, because it would undo other
+   * members' commits. Returns the offset to report to the handler, or null if the seek is valid.
+   *
+   * If the partition was regained, a stale seek is recognized by its offset until the first new record is dispatched. A
+   * seek from `onRebalance` is always valid.
    */
   staleSeek(topicPartition: TopicPartition, to: StartPosition, callbacks: Pick<Callbacks, 'isRunning'>): number | null {
     const lost = this.find(topicPartition)
@@ -64,7 +71,7 @@ export class LostPartitions {
   }
 }
 
-/** Whether an offset is that of an unfinished record, or the one after them. */
+/** Whether an offset lies among the unfinished records or directly after them. */
 function isInProgress({ cursor, reached }: OwnedPartition, offset: number): boolean {
   return offset >= cursor.queue.handled && offset <= reached
 }

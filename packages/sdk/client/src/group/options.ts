@@ -21,7 +21,10 @@ export interface GroupConsumerOptions<K = Uint8Array, V = Uint8Array>
     > {
   /** The group's name. Its members share the partitions of the topics. */
   readonly group: string
-  /** Names, or patterns that match whole names, except that of `deadLetter`. Topics that are created later are found within seconds. */
+  /**
+   * Topic names, or patterns that match a whole name. Patterns never match the `deadLetter` topic. Topics that are
+   * created later are found within seconds.
+   */
   readonly topics: readonly (string | RegExp)[]
   /**
    * Where to start in a partition for which the group has committed no offset. Default `earliest`. With `latest`, partitions that are added after the group has
@@ -31,8 +34,8 @@ export interface GroupConsumerOptions<K = Uint8Array, V = Uint8Array>
   /** What to do if the position is out of range, or the topic was deleted and recreated. Default `earliest`. */
   readonly onOutOfRange?: PerTopic<'earliest' | 'latest' | 'fail'>
   /**
-   * With false, a partition gets its first committed offset only once its position has moved. With `from: 'latest'`, a restart or rebalance before
-   * then skips to the new end. Default true.
+   * Whether to commit a partition's start offset before its position has moved. If false, with `from: 'latest'`, a
+   * restart or rebalance before the first commit skips to the new end. Default true.
    */
   readonly commitStart?: boolean
   /**
@@ -50,8 +53,9 @@ export interface GroupConsumerOptions<K = Uint8Array, V = Uint8Array>
   /** The group protocol. `auto`, the default, uses KIP-848 if the broker supports it, and the classic protocol otherwise. */
   readonly protocol?: 'auto' | 'consumer' | 'classic'
   /**
-   * The partition assignor of a classic group, or a list of custom ones in order of preference. All members need a common one. `round-robin` and
-   * lists select the classic protocol. Default `cooperative-sticky`.
+   * The partition assignor of a classic group, or a list of custom assignors in order of preference. All members must
+   * have an assignor in common. `round-robin` and custom assignors select the classic protocol. Default
+   * `cooperative-sticky`.
    */
   readonly assignor?: 'cooperative-sticky' | 'range' | 'round-robin' | readonly Assignor[]
   /** The interval of a classic member's heartbeats, at most a third of its session. (With KIP-848 the broker decides.) Default 3 s. */
@@ -106,7 +110,7 @@ export type GroupSettings = Required<
   readonly instanceId: string | null
   readonly assignor: AssignorName | readonly Assignor[]
   readonly heartbeatIntervalMs?: number
-  /** Becomes `manual` when transactions commit the offsets. */
+  /** The commit mode. It switches to `manual` when transactions commit the offsets. */
   commit: 'handled' | 'manual'
 }
 
@@ -117,7 +121,7 @@ const topicOrPattern: argument.Validator = {
 
 export const TOPICS = listOf(topicOrPattern, 'a list of topics, such as ["orders"]')
 
-/** Also accepts the advanced form of an option. Messages name only the usual one. */
+/** Extends a validator to accept the advanced form of an option. Error messages mention only the usual form. */
 function orElse(usual: argument.Validator, isAdvanced: (value: unknown) => boolean): argument.Validator {
   return optional({ ...usual, fits: (value) => isAdvanced(value) || usual.fits(value) })
 }

@@ -7,11 +7,11 @@ const CLOSE_MS = 30_000
 export interface ShutdownSteps {
   /** Finishes in-progress work, and leaves the group. `timedOut` is aborted when the close timeout expires. */
   readonly finish: (timedOut: AbortSignal) => Promise<void>
-  /** No more records may start, not even those that later ones have overtaken. */
+  /** Stops dispatching all records, including those that a drain would still dispatch. */
   readonly stopDispatching: () => void
-  /** The timeout has expired: records that are still being handled will be redelivered. */
+  /** Called when the close timeout expires. Records that are still being handled will be redelivered. */
   readonly abandon: () => void
-  /** Called last. */
+  /** The final step of the shutdown. */
   readonly closed: () => void
 }
 
@@ -43,12 +43,15 @@ export class Shutdown {
     this.forgetSignals.push(closeOnAbort(signal, () => void this.close()))
   }
 
-  /** Whether the application has said how long the close may take. */
+  /** Whether the application has passed an explicit close timeout. */
   get hasDeadline(): boolean {
     return this.limit.isExplicit
   }
 
-  /** Never rejects. The earliest deadline of all calls applies, and the default only if none has one. */
+  /**
+   * Closes the consumer, and never rejects. If called repeatedly, the earliest deadline applies. The default timeout
+   * applies only if no call gives one.
+   */
   close(timeoutMs?: number): Promise<void> {
     this.closing ??= this.shutDown()
     if (timeoutMs === undefined) {

@@ -3,7 +3,7 @@ import { callback, check, nonEmpty, withDefaults } from '../options.ts'
 
 const { listOf, numberAtLeast, objectOf, optional, text } = argument
 
-/** A part of the work: `work` is its name, like a topic name, and `part` counts from 0, like a partition number. */
+/** A unit of work. `work` is a name, like a topic name, and `part` is a number from 0, like a partition number. */
 export interface WorkPart {
   readonly work: string
   readonly part: number
@@ -13,7 +13,7 @@ export interface WorkPart {
 export interface WorkGroupMember {
   readonly memberId: string
   readonly isLeader: boolean
-  /** What its `memberData` has returned. */
+  /** The string that the member's `memberData` callback returned. */
   readonly data: string
   readonly parts: readonly WorkPart[]
 }
@@ -23,7 +23,7 @@ export interface WorkGroupOptions {
   readonly group: string
   /** The protocol type, shown in group listings. A group rejects members of another type. Default `work`. */
   readonly protocolType?: string
-  /** The number of parts of a work. Called on the group leader. */
+  /** Returns how many parts the named work has. Called on the group leader. */
   readonly countOf: (work: string) => number
   /**
    * The cost for a member to take over a part, for example because it has no copy of the state. Called on the group leader, with the data of that member and
@@ -39,17 +39,18 @@ export interface WorkGroupOptions {
   readonly drop: (parts: readonly WorkPart[]) => void
   /** The data that this member shares with all others at each rebalance, such as its address. */
   readonly memberData?: () => string
-  /** Called after each rebalance, and with no members when this member has dropped out of the group. */
+  /** Called after each rebalance. Also called with an empty list when this member drops out of the group. */
   readonly onAssigned?: (
     members: readonly WorkGroupMember[],
     own: { readonly memberId: string; readonly generation: number },
   ) => void
   /**
-   * The member has stopped with this error, for example because `start` or `stop` has thrown, or the group has members
-   * of another type. It then drops its parts and leaves the group. Call `close` here to stop them in order instead.
+   * Called when the member fails, for example because `start` or `stop` threw, or the group has members of another
+   * protocol type. The member then drops its parts and leaves the group. Call `close` here to stop the parts gracefully
+   * instead.
    */
   readonly onFailed?: (error: Error) => void
-  /** The member was closed, also if that happened because its client was. */
+  /** Called when the member is closed, either directly or by closing its client. */
   readonly onClosed?: () => void
   /** A member that sends no heartbeat for this long is removed. Default 10 s. */
   readonly sessionTimeoutMs?: number

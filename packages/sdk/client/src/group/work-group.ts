@@ -28,14 +28,14 @@ import {
  */
 export class WorkGroup implements AsyncDisposable {
   private readonly options: Required<WorkGroupOptions>
-  /** For heartbeats. */
+  /** The connections for heartbeats. */
   private readonly requests: ConnectionPool
-  /** For requests that wait for other members. */
+  /** The connections for requests that wait for other members. */
   private readonly joins: ConnectionPool
-  /** A commit waits for replication, and blocks later requests on its connection. */
+  /** Separate connections for commits, which wait for replication and would block other requests. */
   private readonly commits: ConnectionPool
   private readonly coordinators: Coordinators
-  /** Accepts no more parts. */
+  /** Aborted when the member stops accepting parts. */
   private readonly ending = new AbortController()
   private readonly closing = new AbortController()
   private readonly reconciler: AssignmentReconciler
@@ -43,7 +43,7 @@ export class WorkGroup implements AsyncDisposable {
   private readonly offsets: GroupOffsets
   private readonly watch: HeartbeatWatch
   private readonly whenClosed: () => void
-  /** The calls of `stop` that have not completed, by the reconciler's parts. */
+  /** The pending `stop` call of each part. */
   private readonly stopping = new Map<TopicPartition, Promise<void>>()
   private isJoined = false
   private hasFailed = false
@@ -67,7 +67,7 @@ export class WorkGroup implements AsyncDisposable {
       listener: {
         onPartitionsAssigned: async (parts) => {
           given.start(parts.map(toWorkPart))
-          // This process may have been paused before it read its assignment.
+          // Check the session, because this process may have been paused before it read its assignment.
           this.watch.check()
         },
         onPartitionsRevoked: (parts) => this.stop(parts),
@@ -80,7 +80,7 @@ export class WorkGroup implements AsyncDisposable {
     const { group, sessionTimeoutMs, rebalanceTimeoutMs } = given
     this.watch = new HeartbeatWatch({
       world: cluster.world,
-      // A rebalance removes an unresponsive member, too.
+      // Use the shorter timeout, because a rebalance also removes an unresponsive member.
       sessionTimeoutMs: Math.min(sessionTimeoutMs, rebalanceTimeoutMs),
       heartbeat: () => this.heartbeat(),
       expired: () => this.expire(),
@@ -142,7 +142,7 @@ export class WorkGroup implements AsyncDisposable {
     const refused = await this.offsets.commit(
       () => named,
       () => {
-        // After a rejoin, the group would attribute the offsets to the member's new parts.
+        // Do not commit after a rejoin, because the group would attribute the offsets to the member's new parts.
         if (!isHeld()) throw new KafkaError(ErrorCode.UNKNOWN_MEMBER_ID, `commit of group ${group}`)
         return { ...this.member.identity, instanceId: null }
       },
@@ -151,8 +151,8 @@ export class WorkGroup implements AsyncDisposable {
   }
 
   /**
-   * Stops all parts and leaves the group, so that others get them immediately. Never rejects. After `timeoutMs` it drops the parts that have not stopped, and others get
-   * them after the session timeout. Default: no timeout.
+   * Stops all parts and leaves the group, so that other members take over immediately. Never rejects. Parts that have
+   * not stopped after `timeoutMs` are dropped, and are reassigned after the session timeout. Default: no timeout.
    */
   close(options: CloseOptions = {}): Promise<void> {
     const { timeoutMs } = validOrDefaults('workGroup.close', CLOSE_OPTIONS, options)
@@ -168,7 +168,7 @@ export class WorkGroup implements AsyncDisposable {
   private async shutDown(): Promise<void> {
     await Promise.race([this.leave(), this.late.promise])
     this.closeLimit.end()
-    // The timeout expired before the parts had stopped. Others get them soon.
+    // If the close timed out, drop the remaining parts, because they will soon be reassigned.
     if (!this.closing.signal.aborted) this.reconciler.loseAll()
     this.endMembership()
     this.requests.close()
@@ -198,7 +198,7 @@ export class WorkGroup implements AsyncDisposable {
     }
   }
 
-  /** Gives the parts to the other members, unless `onFailed` closes this one, which stops them in order instead. */
+  /** Drops the parts and leaves the group. If `onFailed` calls `close`, the parts are stopped gracefully instead. */
   private fail(error: Error): void {
     this.hasFailed = true
     try {
@@ -220,7 +220,7 @@ export class WorkGroup implements AsyncDisposable {
   }
 
   private async heartbeat(): Promise<void> {
-    // Without its member the group has to reassign the parts.
+    // A failed member stops sending heartbeats, so that the group reassigns its parts.
     if (this.hasFailed || this.member.identity.memberId === '') return
     const { group: groupId, sessionTimeoutMs } = this.options
     let sentMs = 0
@@ -232,7 +232,7 @@ export class WorkGroup implements AsyncDisposable {
     const { errorCode } = await this.coordinators.send(groupId, HeartbeatApi, request, {
       timeoutMs: sessionTimeoutMs,
     })
-    // The member rejoins on its own, and detects other errors itself.
+    // Errors need no handling here, because the member's own heartbeats detect them and trigger a rejoin.
     if (errorCode === ErrorCode.NONE || errorCode === ErrorCode.REBALANCE_IN_PROGRESS) this.watch.confirmed(sentMs)
   }
 

@@ -17,14 +17,14 @@ export interface PendingRecord {
   readonly record: ProducerRecord
   readonly waiter: Waiter
   readonly index: number
-  /** When it was accepted, in milliseconds since the Unix epoch. */
+  /** When the record was accepted, in milliseconds since the Unix epoch. */
   readonly date: number
   readonly deadline: number
-  /** See `Flushes`. */
+  /** The flush epoch in which the record was sent. See `Flushes`. */
   readonly epoch: number
-  /** Null unless an `AbortSignal` can withdraw the record. */
+  /** The record's location if an `AbortSignal` can withdraw it, otherwise null. */
   readonly track: RecordHandle | null
-  /** Set if its `send` overrides settings of the producer. */
+  /** The settings of this `send` call, if it overrides those of the producer. */
   readonly delivery?: Delivery | undefined
 }
 
@@ -32,9 +32,9 @@ export interface PendingRecord {
 export interface RecordHandle {
   /** Null while the record waits to be added to a batch. */
   batch: ProducerBatch | null
-  /** The topic of `batch`. The application may have changed that of its record. */
+  /** The topic of `batch`, stored here because the application may mutate its record object. */
   topic: string
-  /** Whether its result was reported before it joined a batch. */
+  /** Whether the record's result was reported before it was added to a batch. */
   ended: boolean
 }
 
@@ -56,26 +56,28 @@ export const RECORD_OVERHEAD_BYTES = 128
  * retry has the same bytes, unless it gets new sequence numbers.
  */
 export class ProducerBatch {
-  /** When the first of its records was accepted. */
+  /** When the batch's first record was accepted. */
   readonly openedAt: number
   /** The delivery deadline of the first record. */
   readonly deadline: number
-  /** The epoch of its first record, which is the lowest. */
+  /** The flush epoch of the first record, which is the lowest in the batch. */
   readonly epoch: number
-  /** Undefined for the settings of the producer. */
+  /** The settings that `send` has overridden, or undefined to use the producer's settings. */
   readonly delivery: Delivery | undefined
-  /** How many times it was passed to a connection. */
+  /** How many times the batch was passed to a connection. */
   sendCount = 0
-  /** Whether that happened since the last failure. */
+  /** Whether the batch was passed to a connection since its last failure. */
   wasSent = false
-  /** Its size in the producer's buffer. */
+  /** The bytes that the batch occupies in the producer's buffer. */
   bufferedBytes = 0
   /** The number of failed attempts. */
   failures = 0
   lastError: Error | null = null
   /** The sequence numbers, which are assigned when the batch is first sent; null until then, and without idempotence. */
   numbers: BatchSequence | null = null
-  /** Whether it waits for the response to a later batch, which reveals whether it was written: see `PartitionQueue.markUnresolved`. */
+  /**
+   * Whether only the response to a later batch can show if this batch was written. See `PartitionQueue.markUnresolved`.
+   */
   isUnresolved = false
   private buffer: RecordBuffer
   private waiters: Waiter[] = []
@@ -87,9 +89,9 @@ export class ProducerBatch {
   private withdrawn = 0
   /** The index that `indexOf` found last. */
   private found = 0
-  /** The batches that have its records now, if it was split. */
+  /** The batches that this batch was split into, if any. */
   private parts: readonly ProducerBatch[] = []
-  /** Attempts after which it is unknown whether the broker has written the batch. */
+  /** The number of attempts that may or may not have written the batch. */
   private unclearAttempts = 0
 
   constructor(first: Pick<PendingRecord, 'deadline' | 'epoch' | 'delivery'>, openedAt: number, capacity: number) {
@@ -142,13 +144,13 @@ export class ProducerBatch {
     return grown
   }
 
-  /** Returns the bytes to send, always the same ones. Slow codecs run on the thread pool. */
+  /** Encodes the batch once, and returns the same bytes on every call. Slow codecs run on the thread pool. */
   async seal(world: Pick<ClientWorld, 'compress'>, codec: Codec, level: number | undefined): Promise<Uint8Array> {
     this.encoded ??= await this.encode(world, codec, level)
     return this.encoded
   }
 
-  /** Removes the sequence numbers. With new ones the broker treats it as another batch. */
+  /** Clears the sequence numbers. Once renumbered, the batch is a different batch to the broker. */
   resetSequence(): void {
     this.numbers = null
     this.encoded = null
@@ -191,12 +193,15 @@ export class ProducerBatch {
     this.waiters[at]?.failed(this.indexes[at] as number, sendError(error, this.maybeWritten))
   }
 
-  /** The number of its records that were not withdrawn. */
+  /** The number of records that were not withdrawn. */
   get remaining(): number {
     return this.count - this.withdrawn
   }
 
-  /** Fails the records that are to be withdrawn. Returns whether there were any. The batch must wait in its queue, and must not be written. */
+  /**
+   * Fails the records marked for withdrawal, and returns whether there were any. Call it only for a queued batch that
+   * is known not to be written.
+   */
   withdrawRecords(): boolean {
     if (this.withdrawals.length === 0) return false
     for (const withdrawal of this.withdrawals.splice(0)) {
@@ -225,11 +230,11 @@ export class ProducerBatch {
     }
     this.withdrawn = 0
     this.encoded = null
-    // The producer has counted the records that were removed, and releases them with the batch.
+    // Keep the original size. The producer still accounts for the removed records, and frees them with the batch.
     this.bufferedBytes = bufferedBytes
   }
 
-  /** Creates new batches from its records, one for each group of indexes. */
+  /** Splits the batch into new batches, one for each group of record indexes. */
   split(groups: readonly (readonly number[])[]): ProducerBatch[] {
     const contents = readRecords(this.buffer.uncompressedBatch(), 0)
     const parts = groups
@@ -254,13 +259,13 @@ export class ProducerBatch {
     return parts
   }
 
-  /** The batch that has this record now. */
+  /** Returns the batch that holds a record now, following any splits. */
   findBatch(record: Withdrawal): ProducerBatch {
     const part = this.parts.find((one) => one.indexOf(record) >= 0)
     return part?.findBatch(record) ?? this
   }
 
-  /** Starts after the record that was found last: a signal withdraws thousands in order. */
+  /** Finds a record's index. The search resumes at the last match, because a signal can withdraw thousands in order. */
   private indexOf({ waiter, index }: Withdrawal): number {
     const { length } = this.waiters
     for (let step = 0; step < length; step++) {

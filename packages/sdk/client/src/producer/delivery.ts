@@ -1,18 +1,18 @@
 import type { Codec } from '@millrace/base'
 
-/** The settings that a single `send` can override. Records share a batch only if theirs are equal. */
+/** The settings that a single `send` can override. Only records with equal settings share a batch. */
 export interface Delivery {
   readonly acks: 'all' | 1 | 0
   readonly compression: Codec
   readonly requestTimeoutMs: number
 }
 
-/** Undefined stands for the settings of the producer. */
+/** Whether two sends have the same settings. Undefined stands for the producer's settings. */
 export function isSameDelivery(one: Delivery | undefined, other: Delivery | undefined): boolean {
   return one === other || (canShareRequest(one, other) && one?.compression === other?.compression)
 }
 
-/** A request has one `acks` and one timeout for all its batches. */
+/** Whether two batches can share a request, which has a single `acks` value and a single timeout. */
 export function canShareRequest(one: Delivery | undefined, other: Delivery | undefined): boolean {
   return one?.acks === other?.acks && one?.requestTimeoutMs === other?.requestTimeoutMs
 }

@@ -10,14 +10,13 @@ import type { ProducerSettings } from './options.ts'
 import type { PartitionQueue } from './partition-queue.ts'
 import { MAYBE_WRITTEN, type PartitionResponse, type SentBatch, WRONG_SEQUENCE } from './requests.ts'
 
-/** What the sender shares. */
 export interface FailureDeps {
   readonly cluster: Cluster
   readonly refresher: MetadataRefresher
   readonly retryDelay: ProducerSettings['retryDelay']
-  /** Whether a batch can get the sequence numbers of a new epoch, which it cannot in a transaction. */
+  /** Whether a batch may be renumbered under a new producer epoch, which is impossible within a transaction. */
   readonly canRenumber: boolean
-  /** Counts a batch that was made from another one. */
+  /** Starts accounting for a batch that was split from another batch. */
   readonly begin: (batch: ProducerBatch) => void
   /** Reports the outcome of a batch and frees its memory. */
   readonly finish: (batch: ProducerBatch, report: () => void) => void
@@ -39,8 +38,8 @@ export class FailedBatches {
   }
 
   /**
-   * Handles the error of the first failed batch. Those after it are retried regardless of their
-   * own error, which was usually caused by the first one.
+   * Handles the error of the first failed batch. Later batches are retried regardless of their own errors, which are
+   * usually a consequence of the first.
    */
   handle(queue: PartitionQueue): void {
     const failed = queue.takeFailed<PartitionResponse | Error>()
@@ -72,7 +71,7 @@ export class FailedBatches {
   withdrawRecords(queue: PartitionQueue, batch: ProducerBatch): void {
     if (batch.maybeWritten || !batch.withdrawRecords()) return
     if (batch.numbers !== null) {
-      // With fewer records its sequence numbers would leave a gap.
+      // The smaller batch would leave a gap in the sequence numbers, so start a new epoch.
       queue.sequence?.beginEpoch()
       queue.resetSequences(batch)
     }
@@ -90,7 +89,8 @@ export class FailedBatches {
     if (this.deps.canRenumber && batch.numbers !== null && WRONG_SEQUENCE.has(code))
       return this.resetSequences(sent, error)
     if (isTooLarge && batch.count > 1) return this.splitBatch(sent)
-    // Timestamps are checked before sequence numbers, so an earlier attempt may have passed. The other records would then be written twice.
+    // The broker checks timestamps before duplicates, so an earlier attempt may have written the batch. Resending the
+    // valid records would then duplicate them.
     const mayHavePassed = code === ErrorCode.INVALID_TIMESTAMP && batch.maybeWritten && batch.numbers !== null
     if (response.recordErrors.length > 0 && !mayHavePassed)
       return this.removeRejectedRecords(sent, response.recordErrors, error)
@@ -99,9 +99,9 @@ export class FailedBatches {
     if (isNewLeader && batch.failures === 1) queue.notBefore = 0
   }
 
-  /** Replaces a batch that is too large for the broker by two halves, and makes later ones smaller. */
+  /** Splits a batch that the broker rejected as too large into halves, and lowers the limit for later batches. */
   private splitBatch({ queue, batch }: SentBatch): void {
-    // A new epoch would fail a transaction, although all its records may fit.
+    // In a transaction, try to reuse the sequence numbers, because a new epoch would needlessly fail the transaction.
     if (this.deps.canRenumber || !queue.reclaimSequences(batch)) queue.abandonSequences(batch)
     const indices = Array.from({ length: batch.count }, (_, at) => at)
     const half = Math.ceil(batch.count / 2)
@@ -109,7 +109,7 @@ export class FailedBatches {
     this.replace(queue, batch, batch.split([indices.slice(0, half), indices.slice(half)]))
   }
 
-  /** The broker rejected the whole batch because of some records: these fail, and the others are sent again without them. */
+  /** Fails the records that caused the broker to reject a batch, and resends the remaining records. */
   private removeRejectedRecords(
     { queue, batch }: SentBatch,
     refused: PartitionResponse['recordErrors'],
@@ -155,14 +155,17 @@ export class FailedBatches {
     this.deps.finish(batch, () => batch.fail(error))
   }
 
-  /** The broker has lost earlier batches, or another producer uses the id. The batch was not written, and is sent again with new sequence numbers. */
+  /**
+   * Resends an unwritten batch with new sequence numbers, because the broker has lost earlier batches or another
+   * producer uses the same ID.
+   */
   private resetSequences(sent: SentBatch, error: KafkaError): void {
     if (error.code === ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER && sent.queue.markUnresolved(sent.batch)) return
     const { sequence } = sent.queue
     if (error.code === ErrorCode.INVALID_PRODUCER_EPOCH) sequence?.discardProducerId()
     else sequence?.beginEpoch()
     sent.batch.resetSequence()
-    // The batches after it were not written either.
+    // The later batches were not written either, so renumber them too.
     sent.queue.resetSequences()
     this.retry(sent, error)
   }
@@ -208,7 +211,10 @@ export class FailedBatches {
 
 const ON_MSK = 'producer id (Amazon MSK with IAM also requires kafka-cluster:WriteDataIdempotently on the cluster)'
 
-/** Write permission on any topic is enough to get a producer id (KIP-679), so a producer that is denied one lacks it on its own topic. */
+/**
+ * Reports a denied producer ID as missing write permission on the topic, because write permission on any topic is
+ * enough to get an ID (KIP-679).
+ */
 function forTopic(topic: string, error: Error, { options }: Cluster): Error {
   if (!(error instanceof AuthorizationError) || error.code !== ErrorCode.CLUSTER_AUTHORIZATION_FAILED) return error
   const { code, codeName } = error

@@ -11,17 +11,19 @@ import { isAccessError } from '../security/authorization-error.ts'
 /** The maximum epoch of a producer id. */
 const LAST_EPOCH = 0x7ffe
 const LAST_SEQUENCE = 0x7fff_ffff
-/** A refused prefetch fails only a batch that follows within this time, because an ACL may have been added since. */
+/** A denied prefetch of the producer ID fails a batch only within this time, because an ACL may be added later. */
 const PREFETCH_MS = 1_000
 
 /** The source of a producer id: any broker, or the transaction coordinator. */
 export interface ProducerIds {
-  /** Null without transactions. */
   readonly transactionalId: string | null
   readonly produceApi: typeof ProduceApi
-  /** The id, or a promise of it, when batches may be sent to these partitions. */
+  /** Returns the producer ID and epoch, once batches may be sent to these partitions. */
   prepare(partitions: readonly TopicPartition[]): Promise<ProducerEpoch> | ProducerEpoch
-  /** The id's epochs are exhausted, or another producer uses it. In a transaction the epoch cannot be bumped: nothing more can be written. */
+  /**
+   * Discards the ID because its epochs are exhausted or another producer uses it. A transaction cannot bump its epoch,
+   * so it can write nothing more.
+   */
   renew(): void
 }
 
@@ -46,7 +48,10 @@ export class ProducerIdentity implements ProducerIds {
     if (id instanceof Promise) this.prefetched = { id, untilMs: this.cluster.world.now() + PREFETCH_MS }
   }
 
-  /** Rejects as `withRetries` does, and with `KafkaError` if the broker assigns no id. The next call then retries. */
+  /**
+   * Returns the producer ID, requesting it if necessary. Rejects as `withRetries` does, or with `KafkaError` if the
+   * broker assigns no ID. The next call then tries again.
+   */
   prepare(): Promise<ProducerEpoch> | ProducerEpoch {
     const { prefetched } = this
     this.prefetched = null
@@ -110,8 +115,8 @@ export class PartitionSequence {
   }
 
   /**
-   * Whether the current log has a batch of this epoch. Only then does it reject out-of-order batches. From an unknown
-   * producer it accepts any first sequence number, so a second batch could be written without the first one.
+   * Whether the log is known to contain a batch of this epoch. Until then, the broker accepts any sequence number from
+   * this producer, so a second batch could be written without the first.
    */
   get isConfirmed(): boolean {
     return this.confirmed
@@ -138,14 +143,14 @@ export class PartitionSequence {
     this.confirmed ||= producerId === this.producerId && producerEpoch === this.epoch
   }
 
-  /** The numbers for the next batch, which has this number of records. */
+  /** Allocates the sequence numbers for the next batch. */
   take(records: number): BatchSequence {
     const { producerId, epoch: producerEpoch, next: baseSequence } = this
     this.next = (baseSequence + records) & LAST_SEQUENCE
     return { producerId, producerEpoch, baseSequence, transactional: this.ids.transactionalId !== null }
   }
 
-  /** Reclaims these numbers and all later ones, if no batch was written with them or will be sent with them again. */
+  /** Reclaims these sequence numbers and all later ones. No batch may have been written, or be resent, with them. */
   giveBack({ producerId, producerEpoch, baseSequence }: BatchSequence): void {
     if (producerId === this.producerId && producerEpoch === this.epoch) this.next = baseSequence
   }

@@ -19,7 +19,7 @@ export interface IntakeDeps {
   readonly bufferBytes: number
   /** Aborted when the producer or its client is closed. */
   readonly signal: AbortSignal
-  /** It may hash something other than the key. */
+  /** Whether the application has its own partitioner, which may hash something other than the key. */
   readonly hasCustomPartitioner: boolean
   readonly chooser: { choose(record: ProducerRecord, topic: TopicMetadata): number }
 }
@@ -27,7 +27,9 @@ export interface IntakeDeps {
 /** A record that cannot be added to a batch yet. */
 interface WaitingRecord {
   readonly accepted: PendingRecord
-  /** The encoded record, or an error, when its formats have loaded what they need; null if it is encoded. */
+  /**
+   * Resolves with the encoded record or an error once the formats are loaded. Null if the record is already encoded.
+   */
   readonly encoding: Promise<ProducerRecord | Error> | null
   readonly bytes: number
   /** The topic's metadata when the record began to wait for buffer space. */
@@ -47,14 +49,14 @@ export class ProducerIntake {
   /** The size of all waiting records. */
   private heldBytes = 0
   private draining: (() => void)[] = []
-  /** Set while records wait for buffer space. */
+  /** The timer that expires records waiting for buffer space, or null if none are waiting. */
   private watching: ClientTimer | null = null
 
   constructor(deps: IntakeDeps) {
     this.deps = deps
   }
 
-  /** The memory of all records without a result. */
+  /** The memory used by all records that are neither acknowledged nor failed yet. */
   get bufferedBytes(): number {
     return this.deps.sender.bufferedBytes + this.heldBytes
   }
@@ -75,7 +77,7 @@ export class ProducerIntake {
     return new Promise((resolve) => this.draining.push(resolve))
   }
 
-  /** `encoding` is given for a record whose formats have to load something first. */
+  /** Accepts a record. `encoding` is set if its formats must first load something, such as a schema. */
   add(accepted: PendingRecord, now: number, encoding: WaitingRecord['encoding'] = null): void {
     const { topic: name } = accepted.record
     const topic = this.usableMetadata(accepted.record, now)
@@ -92,7 +94,8 @@ export class ProducerIntake {
     while (this.waitingForMemory.length > 0 && this.hasCapacity) {
       const { accepted, topic } = this.release(this.waitingForMemory)
       if (accepted.track?.ended === true) continue
-      // A broker that has just started may not know the topic for a moment. If it was deleted, the sender fails the batch.
+      // Fall back to the saved metadata, because a restarted broker may briefly not know the topic. If the topic was
+      // deleted, the sender fails the batch.
       this.appendToBatch(
         accepted,
         this.deps.cluster.cachedTopic(accepted.record.topic) ?? (topic as TopicMetadata),
@@ -103,7 +106,7 @@ export class ProducerIntake {
     if (this.draining.length > 0 && this.isWritable) this.endDraining()
   }
 
-  /** Fails a record unless it may have been written: then its result follows. */
+  /** Fails a record, unless it may already have been written. In that case its real result is reported later. */
   withdraw(accepted: PendingRecord, error: Error): void {
     const { track, waiter, index } = accepted
     if (track === null || track.ended) return
@@ -127,7 +130,10 @@ export class ProducerIntake {
     this.endDraining()
   }
 
-  /** Null if it must be requested first. With an old partition count, a key would go to another partition than from other producers. */
+  /**
+   * Returns the cached metadata, or null if it must be refreshed first. A stale partition count would send a key to a
+   * different partition than other producers do.
+   */
   private usableMetadata({ topic, partition, key = null }: ProducerRecord, now: number): TopicMetadata | null {
     const { cluster } = this.deps
     const known = cluster.cachedTopic(topic)
@@ -136,7 +142,7 @@ export class ProducerIntake {
     return needsCount ? null : known
   }
 
-  /** The partition may have been added since the last metadata request. */
+  /** Looks up an unknown partition, which may have been added since the last metadata request. */
   private withPartition(
     { record, deadline }: PendingRecord,
     encoding: WaitingRecord['encoding'],
@@ -147,7 +153,10 @@ export class ProducerIntake {
     )
   }
 
-  /** A lookup lasts as long as its record may wait, but long enough to find out that a topic does not exist. */
+  /**
+   * Returns the time limit for a metadata lookup: until the record's deadline, but at least long enough to establish
+   * that a topic does not exist.
+   */
   private lookupLimit(deadline: number): LookupLimit {
     const { cluster, signal } = this.deps
     const timeoutMs = Math.max(Math.ceil(deadline - cluster.world.now()), 2 * UNKNOWN_TOPIC_TIMEOUT_MS)
@@ -203,7 +212,7 @@ export class ProducerIntake {
       const { accepted, encoding } = waiting.first as WaitingRecord
       let record: ProducerRecord | Error = failure ?? accepted.record
       if (failure === null && encoding !== null && accepted.track?.ended !== true) {
-        // The records before this one need not wait for its formats.
+        // Admit the earlier records now, so that they do not wait for this record's formats to load.
         this.admit()
         record = await inTime(accepted, encoding, this.deps)
         // `abandon` has removed the record.
@@ -214,16 +223,16 @@ export class ProducerIntake {
       if (record instanceof Error) this.refuse(accepted, record)
       else this.append(this.waitingForMemory, { ...accepted, record }, { topic: topic as TopicMetadata })
     }
-    // After `abandon` there may be another list.
+    // After `abandon`, the topic may have a new waiting list, which must not be deleted.
     if (this.waitingForTopic.get(name) === waiting) this.waitingForTopic.delete(name)
     this.admit()
-    // These records may now wait behind newer ones of other topics, which expire later.
+    // Sort by deadline, because these records may have been queued behind newer records of other topics.
     this.waitingForMemory.sort((a, b) => a.accepted.deadline - b.accepted.deadline)
     this.stopWatching()
     this.watch()
   }
 
-  /** The buffer may be full for longer than a record can wait, for example while a broker does not respond. */
+  /** Sets a timer to expire records that wait for buffer space, which can take long if a broker does not respond. */
   private watch(): void {
     const first = this.waitingForMemory.first?.accepted
     if (first === undefined || this.watching !== null) return
@@ -244,7 +253,7 @@ export class ProducerIntake {
     this.watching = null
   }
 
-  /** Fails the first records of a list that have expired. */
+  /** Fails the expired records at the head of a list. */
   private expire(waiting: Fifo<WaitingRecord>, timeout: (record: ProducerRecord) => TimeoutError): void {
     while ((waiting.first?.accepted.deadline ?? Number.POSITIVE_INFINITY) <= this.deps.cluster.world.now()) {
       const { accepted } = this.release(waiting)
@@ -254,7 +263,10 @@ export class ProducerIntake {
     this.admit()
   }
 
-  /** Resolves with the topic, or an error for all its records. Expired records fail first; null when none is left. */
+  /**
+   * Resolves with the topic's metadata, or with an error for all its waiting records. Records that expire meanwhile are
+   * failed, and the result is null if none remain.
+   */
   private async lookUp(name: string, waiting: Fifo<WaitingRecord>): Promise<TopicMetadata | Error | null> {
     const { cluster, signal } = this.deps
     const { world } = cluster
@@ -273,7 +285,10 @@ export class ProducerIntake {
     return null
   }
 
-  /** Retries while records wait, so that an outage fails each at its own delivery timeout, as it does those in batches. */
+  /**
+   * Retries the metadata request while any record waits, so that in an outage each record fails at its own delivery
+   * timeout, just like a batched record.
+   */
   private async requestMetadata(
     name: string,
     waiting: Fifo<WaitingRecord>,
@@ -281,7 +296,7 @@ export class ProducerIntake {
   ): Promise<TopicMetadata | Error | null> {
     const { cluster, signal } = this.deps
     for (let first = waiting.first; first !== undefined; first = waiting.first) {
-      // Rounds that end before the deadline provide the cause for the records' errors.
+      // Cap each round at the retry timeout, so that its error is available as the cause when records expire.
       const limit = this.lookupLimit(
         Math.min(first.accepted.deadline, cluster.world.now() + cluster.options.retryTimeoutMs),
       )
@@ -355,7 +370,7 @@ class Fifo<T> {
     this.items.push(item)
   }
 
-  /** Items that compare as equal keep their order. */
+  /** Sorts the items. The sort is stable. */
   sort(compare: (a: T, b: T) => number): void {
     this.items.splice(0, this.from)
     this.from = 0

@@ -32,8 +32,9 @@ export function partitionOfKey(key: Uint8Array, partitions: number, hash: keyof 
 }
 
 /**
- * The hash of kafkajs 1 and of the LegacyPartitioner of kafkajs 2. It is murmur2 with products that lose their low bits, because they are
- * floating-point numbers, and the bytes after the last whole word are added twice. Applications rely on its partitions, so both must stay.
+ * The hash of KafkaJS 1 and of the LegacyPartitioner of KafkaJS 2. It is murmur2 with two bugs: floating-point
+ * multiplication loses low bits, and trailing bytes are added twice. Both must stay, because applications rely on the
+ * resulting partitions.
  */
 function legacyMurmur2(bytes: Uint8Array, length: number): number {
   const byte = (at: number): number => (at < length ? (bytes[at] as number) : 0)
@@ -49,13 +50,13 @@ function legacyMurmur2(bytes: Uint8Array, length: number): number {
   return hash ^ (hash >>> 15)
 }
 
-/** The hash of a key in `bytes[0, length)`. Its remainder is the partition. */
+/** Hashes the key in `bytes[0, length)`. The partition is the hash modulo the partition count. */
 export type KeyHash = (bytes: Uint8Array, length: number) => number
 
 export const KEY_HASHES = {
-  /** Kafka's Java client, kafkajs 2, `murmur2_random` of librdkafka. */
+  /** Compatible with Kafka's Java client, KafkaJS 2 and librdkafka's `murmur2_random`. */
   murmur2: (bytes, length) => murmur2(bytes, 0, length) & 0x7fffffff,
-  /** `consistent_random` of librdkafka, its default. */
+  /** Compatible with `consistent_random`, librdkafka's default partitioner. */
   crc32: (bytes, length) => crc32(bytes.subarray(0, length)),
   'kafkajs-legacy': (bytes, length) => legacyMurmur2(bytes, length) & 0x7fffffff,
 } as const satisfies Readonly<Record<string, KeyHash>>

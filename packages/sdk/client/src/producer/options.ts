@@ -8,7 +8,7 @@ import { PARTITIONER, type Partitioner } from './partitioner.ts'
 
 const { flag, numberAtLeast, objectOf, oneOf, optional, whole, integerAtLeast } = argument
 
-/** What `retryDelay` learns about a batch. */
+/** Describes a failed attempt to send a batch, for the `retryDelay` callback. */
 export interface FailedAttempt {
   readonly topic: string
   readonly error: Error
@@ -27,7 +27,7 @@ interface SendingOptions {
    * (1), or none (0), where losses are not detected. Default `all`.
    */
   readonly acks?: 'all' | 1 | 0
-  /** Whether the broker detects duplicates, so that a retry does not write them twice. Requires acks `all`, with which it is the default. */
+  /** Whether the broker deduplicates retries. Requires acks `all`, and is enabled by default in that case. */
   readonly idempotent?: boolean
   /**
    * The codec that compresses each batch. It saves network traffic and disk space, and costs CPU time. Consumers detect
@@ -39,18 +39,22 @@ interface SendingOptions {
    * codec.
    */
   readonly compressionLevel?: number
-  /** How long a batch waits for more records, but at most half of `deliveryTimeoutMs`, and not while the buffer is full. Default 5 ms. */
+  /**
+   * How long a batch waits for more records. The wait is capped at half of `deliveryTimeoutMs`, and is skipped while
+   * the buffer is full. Default 5 ms.
+   */
   readonly lingerMs?: number
   /** A batch of this size is sent immediately. Default 64 KiB. */
   readonly batchBytes?: number
   /** The maximum size of a batch before compression. Default 900,000 bytes, which is below the default of `max.message.bytes` on the broker. */
   readonly maxBatchBytes?: number
   /**
-   * The maximum size of a request. A record that does not fit fails with MESSAGE_TOO_LARGE. Default: that of the client. Without either, requests are
-   * filled up to 8 MiB (1,000,000 bytes for brokers with old API versions, such as Event Hubs), and a larger batch is sent alone.
+   * The maximum size of a request. A record that does not fit fails with MESSAGE_TOO_LARGE. Defaults to the client's
+   * setting. If neither is set, requests are filled up to 8 MiB (1,000,000 bytes for brokers with old API versions,
+   * such as Event Hubs), and a larger batch is sent alone.
    */
   readonly maxRequestBytes?: number
-  /** `send` waits while this many bytes are buffered. Each record counts with 128 additional bytes. Default 32 MiB. */
+  /** The buffer size at which `send` starts to wait. Each record adds 128 bytes of overhead. Default 32 MiB. */
   readonly bufferBytes?: number
   /**
    * A record fails if it is not acknowledged within this time. If a request is in flight at that
@@ -64,8 +68,9 @@ interface SendingOptions {
   /** The maximum number of requests in flight to each broker. The order is kept with any number. Default 5. */
   readonly maxInFlight?: number
   /**
-   * Decides about a batch after a retriable error: returns the milliseconds until the next attempt, or null to fail its records with that error.
-   * `deliveryTimeoutMs` still applies. Default: exponential backoff from 50 ms to 1 s.
+   * Called when a batch fails with a retriable error. Returns the milliseconds until the next attempt, or null to fail
+   * the batch's records with that error. `deliveryTimeoutMs` still applies. Default: exponential backoff from 50 ms to
+   * 1 s.
    */
   readonly retryDelay?: (attempt: FailedAttempt) => number | null
   /**
@@ -73,7 +78,7 @@ interface SendingOptions {
    * its own: a new producer aborts the open transaction of the previous one, and fences it.
    */
   readonly transactionalId?: string
-  /** The cluster aborts a transaction that is open for longer. Default 60 s. */
+  /** How long a transaction may stay open before the cluster aborts it. Default 60 s. */
   readonly transactionTimeoutMs?: number
 }
 
@@ -144,10 +149,13 @@ const PRODUCER_OPTIONS = objectOf<ProducerOptions>(
 
 /** Options of `send` and `sendAll`. `acks`, `compression` and `requestTimeoutMs` override those of the producer, and the order of records is kept. */
 export interface SendOptions extends Partial<Delivery> {
-  /** Withdraws the records that were not sent yet; they fail with `AbortError`. For those that may have been written, the call waits for the result. */
+  /**
+   * Aborting this signal fails unsent records with `AbortError`. The call still waits for the results of records that
+   * may have been written.
+   */
   readonly signal?: AbortSignal
   /**
-   * `sendAll` calls it as soon as a record fails, so that `mayWrite` can stop the next request. It must not throw.
+   * Called by `sendAll` as soon as a record fails, so that `mayWrite` can stop the next request. It must not throw.
    * @internal
    */
   readonly onFailure?: (error: Error, index: number) => void
@@ -159,7 +167,10 @@ export const SEND_OPTIONS = objectOf<SendOptions>('an options object', {
   onFailure: optional(callback),
 })
 
-/** The settings of one call; undefined if they are those of the producer. Throws `MillraceError` CONFIG_INVALID if the producer cannot use them. */
+/**
+ * Returns the settings for one call, or undefined if they equal the producer's. Throws `MillraceError` CONFIG_INVALID
+ * if the producer cannot use them.
+ */
 export function deliveryOverride(settings: ProducerSettings, options: SendOptions): Delivery | undefined {
   const {
     acks = settings.acks,

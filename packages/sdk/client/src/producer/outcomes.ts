@@ -41,7 +41,7 @@ export class AllOutcomes implements Waiter {
     reject: (error: Error) => void,
     onFailure?: (error: Error, index: number) => void,
   ) {
-    // `Array.from` would take a twentieth of the time of a whole `sendAll`.
+    // Set the length directly, because `Array.from` would account for 5% of the time of `sendAll`.
     this.outcomes.length = count
     this.left = count
     this.onFailure = onFailure
@@ -83,7 +83,7 @@ export class ReportedOutcome<K, V> implements Waiter {
   }
 
   failed(_index: number, error: Error): void {
-    // `write` may still be running: the application does not expect a call before it returns.
+    // Defer the callback, because the application does not expect it before `write` returns.
     void Promise.resolve().then(() => this.deliver({ record: this.record, sent: null, error: error as SendError }))
   }
 

@@ -5,7 +5,7 @@ import type { PartitionSequence } from './idempotence.ts'
 
 /** What an acknowledgement reveals about the log of a partition. */
 export interface PartitionLog {
-  /** The first offset; -1 with acks 0. */
+  /** The log start offset, or -1 with acks 0. */
   readonly startOffset: number
   /** Whether the broker replaces the timestamps of records. */
   readonly usesAppendTime: boolean
@@ -17,15 +17,18 @@ export interface BatchSettings {
   readonly maxBatchBytes: number
 }
 
-/** A batch accepts no record that was sent this much later than its first, with which it would expire. */
+/** A batch stops accepting records at this age, because all its records expire together with the first one. */
 const MAX_BATCH_AGE_MS = 1_000
-/** Without linger, records that are this far apart on average do not wait for a response, which would save little. */
+/**
+ * Without linger, if records arrive this far apart on average, a batch is sent without waiting for the previous
+ * response. Waiting would gain little batching.
+ */
 const SPARSE_INTERVAL_MS = 5
 const FIRST_CAPACITY_BYTES = 4_096
 
 /** A broker detects duplicates of the last five batches of an idempotent producer. */
 const MAX_IN_FLIGHT = 5
-/** A broker expires a producer's state after `producer.id.expiration.ms` without a batch, which is longer than this. */
+/** How long an idle producer assumes that the broker still has its state. This is below `producer.id.expiration.ms`. */
 const PRODUCER_STATE_MS = 60_000
 
 /** A batch that was not written, with the response or error of its request. */
@@ -35,9 +38,10 @@ export interface FailedBatch<Outcome> {
 }
 
 /**
- * The batches of one partition, in the order of `send`. An idempotent producer can have several batches in flight, because the broker rejects batches
- * that are out of order; otherwise there is only one, so that retries do not change the order. If a batch was not written the queue sends nothing
- * until all others in flight have completed. Then it retries the failed ones one at a time, unchanged.
+ * The batches of one partition, in `send` order. An idempotent producer can have several batches in flight, because the
+ * broker rejects out-of-order batches. Other producers have only one, so that retries cannot reorder records. After a
+ * failure, the queue waits for all in-flight batches to complete, then retries the failed batches one at a time,
+ * unchanged.
  */
 export class PartitionQueue {
   readonly topic: string
@@ -50,17 +54,17 @@ export class PartitionQueue {
   reachedAt = Number.NEGATIVE_INFINITY
   /** The leader at the last attempt; -1 for none. */
   lastLeader = -1
-  /** `ZERO_UUID` while the topic has no id. It is kept while the topic is deleted. */
+  /** The topic ID, or `ZERO_UUID` if the topic has none. The last ID is kept after the topic is deleted. */
   topicId = ZERO_UUID
-  /** Since when the partition has been missing from the topic; null if it exists. */
+  /** The time since which the partition has been missing from its topic, or null if it exists. */
   missingSince: number | null = null
-  /** From the last acknowledgement. */
+  /** The log properties that the last acknowledgement reported. */
   log: PartitionLog | null = null
-  /** Null without idempotence. */
+  /** The partition's sequence numbers, or null if the producer is not idempotent. */
   readonly sequence: PartitionSequence | null
   private readonly settings: BatchSettings
   private batches: ProducerBatch[] = []
-  /** In the order in which they were sent. */
+  /** The batches in flight, in the order in which they were sent. */
   private inFlight: ProducerBatch[] = []
   /** For each batch in flight the number of batches sent before it. */
   private readonly sentBefore = new Map<ProducerBatch, number>()
@@ -85,7 +89,7 @@ export class PartitionQueue {
     const { inFlight, sequence, head } = this
     if (inFlight.length === 0) return this.failed.size > 0
     if (sequence === null || !sequence.isConfirmed || this.failed.size > 0) return true
-    // Counted from the oldest one: the broker would not detect its duplicate after five newer batches.
+    // Count from the oldest batch in flight, because the broker cannot deduplicate its retry after five newer batches.
     if (this.sentCount - (this.sentBefore.get(inFlight[0] as ProducerBatch) as number) >= MAX_IN_FLIGHT) return true
     // A retried batch is sent alone: if it fails again the broker rejects everything after it.
     return head === null || head.failures > 0 || (inFlight.at(-1) as ProducerBatch).failures > 0
@@ -98,8 +102,8 @@ export class PartitionQueue {
   }
 
   /**
-   * Called before each attempt. A new leader may not know the producer, and after an idle period the old one may have expired it. The next batch is then sent
-   * alone, as a retry always is.
+   * Called before each attempt. A new leader may not know this producer, and the same leader may have expired its state
+   * after an idle period. In both cases the next batch is sent alone, like a retry.
    */
   switchLeader(leader: number, now: number): void {
     const mayBeUnknown = leader !== this.lastLeader || now - this.lastAttemptAt > PRODUCER_STATE_MS
@@ -120,7 +124,7 @@ export class PartitionQueue {
     return this.batches[0] ?? null
   }
 
-  /** The size of the batch that `take` returns next, at most. */
+  /** An upper bound for the size of the batch that `take` returns next. */
   get nextBytes(): number {
     return Math.max(this.head?.size ?? 0, this.batches[this.unresolvedCount]?.size ?? 0)
   }
@@ -177,7 +181,10 @@ export class PartitionQueue {
     return batch
   }
 
-  /** Removes and returns the unresolved batches: the broker wrote this one, so it must have written them first. */
+  /**
+   * Records that a batch was written. Removes and returns the earlier unresolved batches, which the broker must then
+   * have written too.
+   */
   written(batch: ProducerBatch): readonly ProducerBatch[] {
     if (batch.numbers !== null) this.sequence?.confirm(batch.numbers)
     this.inFlight.splice(this.inFlight.indexOf(batch), 1)
@@ -186,8 +193,9 @@ export class PartitionQueue {
   }
 
   /**
-   * Called for a batch that was rejected as out of order. It may still have been written: after a restart Apache Kafka recognises only the last batch of a
-   * producer. So it waits while the later ones are retried. Returns false if none of them can reveal its outcome.
+   * Marks a batch that was rejected as out of order but may have been written earlier. (After a restart, Apache Kafka
+   * deduplicates only a producer's last batch.) The batch waits until the retry of a later batch reveals its outcome.
+   * Returns false if no later batch can do that.
    */
   markUnresolved(batch: ProducerBatch): boolean {
     if (!batch.maybeWritten || !this.hasWitness) return false
@@ -196,14 +204,17 @@ export class PartitionQueue {
     return true
   }
 
-  /** The number of unresolved batches. They are the first ones. */
+  /** The number of unresolved batches, which are always at the head of the queue. */
   private get unresolvedCount(): number {
     let count = 0
     while (this.batches[count]?.isUnresolved === true) count++
     return count
   }
 
-  /** Whether the batch after the unresolved ones may be the last one of this epoch in the log. */
+  /**
+   * Whether retrying the next batch could reveal the outcome of the unresolved batches. It can if it may be this
+   * epoch's last batch in the log.
+   */
   private get hasWitness(): boolean {
     const next = this.batches[this.unresolvedCount]
     return this.sequence?.isConfirmed === true && next !== undefined && next.numbers !== null && next.maybeWritten
@@ -213,7 +224,7 @@ export class PartitionQueue {
     this.failed.set(batch, outcome)
   }
 
-  /** Removes and returns the failed batches when no other batch is in flight; null until then, and if there are none. */
+  /** Removes and returns the failed batches. Returns null if there are none, or while other batches are in flight. */
   takeFailed<Outcome>(): readonly FailedBatch<Outcome>[] | null {
     if (this.failed.size === 0 || this.failed.size < this.inFlight.length) return null
     const all = this.inFlight.map((batch) => ({ batch, outcome: this.failed.get(batch) as Outcome }))
@@ -224,9 +235,9 @@ export class PartitionQueue {
   }
 
   /**
-   * Called when a batch will not be sent again with its sequence numbers. If an earlier attempt may have written it, a new epoch
-   * begins. If it was certainly not written, the next batch can use its numbers. But if later batches were already sent with
-   * numbers after these, they need new ones, and a new epoch because they may still be in flight.
+   * Gives up the sequence numbers of a batch that will not be resent with them. If the batch was certainly not written,
+   * the next batch reuses the numbers. A new epoch begins instead if the batch may have been written, or if later
+   * batches were already sent and may still be in flight. Those batches are then renumbered.
    */
   abandonSequences({ numbers, failures, maybeWritten }: ProducerBatch): void {
     const { sequence } = this
@@ -249,8 +260,8 @@ export class PartitionQueue {
   }
 
   /**
-   * Removes the sequence numbers of the waiting batches, so that they get new ones: all, or from one on. Those before it may be written, and the broker
-   * detects their duplicates only by the old numbers.
+   * Clears the sequence numbers of the waiting batches, starting at `from` if it is given. Earlier batches keep their
+   * numbers, because they may have been written and the broker needs the numbers to deduplicate them.
    */
   resetSequences(from: ProducerBatch | null = null): void {
     const first = from === null ? 0 : this.batches.indexOf(from)
@@ -262,7 +273,7 @@ export class PartitionQueue {
     this.batches.splice(this.unresolvedCount, 0, ...batches)
   }
 
-  /** Called when the broker rejected a batch of this size as too large: later ones have at most half of it. */
+  /** Limits later batches to half the size of a batch that the broker rejected as too large. */
   reduceLimit(rejectedBytes: number): void {
     this.limit = Math.max(1, Math.min(this.limit, Math.ceil(rejectedBytes / 2)))
   }
@@ -275,7 +286,10 @@ export class PartitionQueue {
     return expired
   }
 
-  /** As `takeExpired`, but for a queue that waits for a response: only batches that were never sent, because the others may be written. */
+  /**
+   * Like `takeExpired`, for a queue that awaits a response. Only unsent batches expire, because sent batches may have
+   * been written.
+   */
   takeExpiredUnsent(now: number): readonly ProducerBatch[] {
     const isOver = (batch: ProducerBatch): boolean => isUnsent(batch) && batch.deadline <= now
     const expired = this.batches.filter(isOver)
@@ -283,7 +297,7 @@ export class PartitionQueue {
     return expired
   }
 
-  /** When `takeExpiredUnsent` returns the next batch; `Infinity` if there is none. */
+  /** The time at which the first unsent batch expires, or `Infinity` if there is none. */
   get nextDeadline(): number {
     return this.batches.find(isUnsent)?.deadline ?? Number.POSITIVE_INFINITY
   }

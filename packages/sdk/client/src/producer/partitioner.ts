@@ -50,13 +50,13 @@ export class PartitionChooser<K, V> {
       typeof partitioner === 'string' && partitioner !== 'round-robin' ? KEY_HASHES[partitioner] : KEY_HASHES.murmur2
   }
 
-  /** Null if the partitioner is not a hash of the key. */
+  /** The name of the key hash, or null if the partitioner is not one of the built-in hashes. */
   get hashName(): keyof typeof KEY_HASHES | null {
     const { partitioner } = this
     return typeof partitioner === 'function' || partitioner === 'round-robin' ? null : partitioner
   }
 
-  /** Throws `MillraceError` if the application's own function throws. */
+  /** Chooses a record's partition. Throws `MillraceError` if a custom partitioner throws. */
   choose(record: ProducerRecord, topic: TopicMetadata): number {
     const { partitioner } = this
     const { key } = record
@@ -74,7 +74,9 @@ export class PartitionChooser<K, V> {
     return this.hash(bytes, bytes.length)
   }
 
-  /** The same partition until its batch is full or sent, then another one with a leader. */
+  /**
+   * Returns the same partition until its batch is full or sent, then switches to another partition that has a leader.
+   */
   private sticky({ name, partitions }: TopicMetadata): number {
     const sticky = this.last.get(name)
     if (sticky !== undefined && sticky < partitions.length && this.hasOpenBatch(name, sticky)) return sticky
@@ -85,7 +87,7 @@ export class PartitionChooser<K, V> {
     return chosen
   }
 
-  /** The next partition with a leader; the next one if none has a leader. */
+  /** Returns the next partition in round-robin order, skipping leaderless partitions unless all are leaderless. */
   private next({ name, partitions }: TopicMetadata): number {
     const count = partitions.length
     const first = ((this.last.get(name) ?? Math.floor(this.world.random() * count)) + 1) % count

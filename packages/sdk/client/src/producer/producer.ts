@@ -33,11 +33,11 @@ import { TRANSACTION_OPTIONS, type TransactionOptions, Transactions } from './tr
 
 /** The current state of a producer's buffer. */
 export interface ProducerStats {
-  /** The memory that `bufferBytes` limits. */
+  /** The bytes in the buffer, which `bufferBytes` limits. */
   readonly bufferedBytes: number
-  /** The number of records in this memory. */
+  /** The number of records in the buffer. */
   readonly bufferedRecords: number
-  /** The number of those that are in flight. */
+  /** The number of buffered records that are in flight. */
   readonly recordsInFlight: number
 }
 
@@ -46,18 +46,18 @@ const WITHOUT_OPTIONS: Pick<PendingRecord, 'track' | 'delivery'> = { track: null
 type Accept<K, V> = (record: ProducerRecord<K, V>, waiter: Waiter, index: number) => unknown
 
 /**
- * Sends records in batches. Records of a partition are written in the order of `send`, also after
- * retries. Unless `idempotent` is false no record is written twice.
+ * Sends records in batches. The records of a partition are written in `send` order, even after retries. No record is
+ * written twice unless `idempotent` is false.
  */
 export class Producer<K = Data, V = Data> implements AsyncDisposable {
   private readonly world: ClientWorld
   private readonly settings: ProducerSettings
   private readonly flushes = new Flushes()
   private readonly sender: ProducerSender
-  /** Null without a `transactionalId`. */
+  /** The transaction runner, or null if the producer has no `transactionalId`. */
   private readonly transactions: Transactions<K, V> | null
   private readonly intake: ProducerIntake
-  /** Null if the producer has no formats. */
+  /** The record encoder, or null if the producer has no key or value format. */
   private readonly encoder: RecordEncoder<K, V> | null
   private readonly validator: RecordValidator
   private readonly scheduling: Scheduling
@@ -73,7 +73,10 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
   private closed: Promise<void> | null = null
   /** A copy of `signal.aborted`, which is too slow to read for every record. */
   private ended = false
-  /** The time of the `sendAll` that is adding its records. Reading both clocks for each record would take a tenth of its time. */
+  /**
+   * The clock readings shared by all records of a running `sendAll`. Reading both clocks per record would take 10% of
+   * the call's time.
+   */
   private moment: { readonly now: number; readonly date: number } | null = null
 
   constructor(cluster: Cluster, options: ProducerOptions<K, V> = {}, whenClosed: () => void = () => undefined) {
@@ -140,8 +143,9 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
   }
 
   /**
-   * Sends many records with one promise, which is faster. Resolves with their offsets, in the order of `records`, when all are
-   * acknowledged. If some fail it rejects with `SendAllError`, which has the result of each record, when all others have completed.
+   * Sends many records with one promise, which is faster. Resolves with their offsets, in the order of `records`, when
+   * all are acknowledged. If any record fails, the call waits for the rest and then rejects with a `SendAllError` that
+   * has each record's result.
    */
   sendAll(records: readonly ProducerRecord<K, V>[], options?: SendOptions): Promise<readonly SentRecord[]> {
     return this.transactions === null ? this.sendMany(records, options) : Promise.reject(outsideOfTransaction())
@@ -153,11 +157,13 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
   }
 
   /**
-   * Runs a function whose records and offsets are committed atomically; requires a `transactionalId`. Commits when the function succeeds, and
-   * resolves with its result. When it fails, or a record does, the transaction is aborted and the error thrown. Transactions run sequentially.
+   * Runs a function whose records and offsets are committed atomically. Requires a `transactionalId`. If the function
+   * succeeds, the transaction commits and the call resolves with the result. If the function or a record fails, the
+   * transaction is aborted and the error is thrown. Transactions run sequentially.
    *
-   * Rejects with `KafkaError` PRODUCER_FENCED if a newer producer has the `transactionalId`. Only an error with `maybeCommitted` leaves it unknown whether the
-   * transaction was committed, because its coordinator could not be reached for longer than `transactionTimeoutMs`, or until the producer was fenced.
+   * Rejects with `KafkaError` PRODUCER_FENCED if a newer producer has the `transactionalId`. The outcome is unknown
+   * only if the error has `maybeCommitted`. That happens when the coordinator stays unreachable until
+   * `transactionTimeoutMs` passes or the producer is fenced.
    */
   async transaction<T>(
     work: (transaction: Transaction<K, V>) => T | Promise<T>,
@@ -173,8 +179,8 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
   }
 
   /**
-   * Sends a record without a promise: its result goes to `onDelivery`. Returns false if the buffer is full; wait for `drained()`
-   * before the next record then.
+   * Sends a record without creating a promise, and reports its result to `onDelivery`. Returns false if the buffer is
+   * full, in which case the caller should await `drained()` before writing more.
    */
   write(record: ProducerRecord<K, V>): boolean {
     if (this.transactions !== null) throw outsideOfTransaction()
@@ -207,14 +213,15 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
     }
   }
 
-  /** The log of a partition according to its last acknowledgement; null if there was none. */
+  /** Returns what the last acknowledgement reported about a partition's log, or null if there was none. */
   partitionLog(topic: string, partition: number): PartitionLog | null {
     return this.sender.partitionLog(topic, partition)
   }
 
   /**
-   * A stream in object mode that sends what is written to it: records, or strings and bytes as their values. It emits `finish` when
-   * all records are acknowledged. A record that fails destroys it. Closing the producer is left to the application.
+   * Returns an object-mode stream that sends each chunk as a record. A string or byte chunk becomes the record's value.
+   * The stream emits `finish` when all records are acknowledged, and is destroyed if a record fails. It does not close
+   * the producer.
    */
   stream(options: ProducerStreamOptions = {}): Writable {
     check('producer.stream', STREAM_OPTIONS, options)
@@ -318,7 +325,7 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
   }
 
   private abandon(problem: string): void {
-    // One error for each batch, because some may have been written.
+    // Create a separate error for each batch, because `maybeWritten` can differ between them.
     const error = (): ClosedError => new ClosedError(problem)
     this.closing.abort()
     this.intake.abandon(error)
@@ -346,7 +353,7 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
     return sent
   }
 
-  /** Passes a record on to its batch. Returns null if it is invalid. An error is passed to the waiter. */
+  /** Accepts a record for batching. If the record is invalid, reports the error to the waiter and returns null. */
   private accept(
     record: ProducerRecord<K, V>,
     waiter: Waiter,
@@ -377,7 +384,7 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
     return accepted
   }
 
-  /** Encodes a record with the formats. Throws, see `send`. */
+  /** Encodes a record with the producer's formats. See `send` for the errors. */
   private encode(record: ProducerRecord<K, V>): ProducerRecord | Promise<ProducerRecord | Error> {
     if (this.encoder !== null) return this.encoder.encode(record)
     checkLimits(record as ProducerRecord)

@@ -1,19 +1,25 @@
-/** Below the limits of Kafka's Java client (1 MiB) and of Azure Event Hubs (1,046,528 bytes). */
+/** A request size below the limits of Kafka's Java client (1 MiB) and Azure Event Hubs (1,046,528 bytes). */
 const CAUTIOUS_REQUEST_BYTES = 1_000_000
 /** Larger requests cost less CPU time. Apache Kafka and Millrace accept 100 MiB by default. */
 const LARGE_REQUEST_BYTES = 8 * 1024 * 1024
-/** The Produce version of Apache Kafka 2.8. No API reports the limit, but Event Hubs has an older version. */
+/**
+ * Brokers with at least this Produce version (Apache Kafka 2.8) are assumed to accept large requests. No API reports
+ * the limit, but Event Hubs can be recognized by its older version.
+ */
 const ACCEPTS_LARGE_REQUESTS = 9
-/** Upper bounds for the fields of a request apart from its two IDs, and for those of a partition apart from its topic's name. */
+/**
+ * Upper bounds for the overhead per request (without client and transactional ID) and per partition (without topic
+ * name).
+ */
 const REQUEST_FIELD_BYTES = 40
 const PARTITION_FIELD_BYTES = 32
-/** Compression can make random data larger, by less than a frame header and this share. */
+/** Compression can enlarge random data, by at most this header size plus the fraction `COMPRESSION_GROWTH`. */
 const COMPRESSION_HEADER_BYTES = 64
 const COMPRESSION_GROWTH = 1 / 64
 
 /** The size limit of a producer's requests. */
 export class RequestSize {
-  /** Without the option, a batch that exceeds the default is sent alone, and the broker decides. */
+  /** Whether `maxRequestBytes` is set. If not, an oversized batch is sent alone, for the broker to accept or reject. */
   private readonly isStrict: boolean
   private readonly headerBytes: number
   private limit: number
@@ -24,7 +30,7 @@ export class RequestSize {
     this.limit = maxRequestBytes ?? CAUTIOUS_REQUEST_BYTES
   }
 
-  /** What is left for the batches. */
+  /** The bytes available for batches in a request. */
   get capacity(): number {
     return this.limit - this.headerBytes
   }
@@ -34,18 +40,18 @@ export class RequestSize {
     if (!this.isStrict) this.limit = version >= ACCEPTS_LARGE_REQUESTS ? LARGE_REQUEST_BYTES : CAUTIOUS_REQUEST_BYTES
   }
 
-  /** An upper bound for what a batch of this size before compression adds to a request. */
+  /** Returns an upper bound for the bytes that a batch adds to a request, given its uncompressed size. */
   estimate(topic: string, batchBytes: number): number {
     return batchBytes * (1 + COMPRESSION_GROWTH) + COMPRESSION_HEADER_BYTES + PARTITION_FIELD_BYTES + topic.length
   }
 
-  /** The size before compression up to which a batch is certain to be sent. */
+  /** Returns the largest uncompressed batch size that is certain to fit into a request. */
   maxBatchBytes(topic: string): number {
     if (!this.isStrict) return Number.POSITIVE_INFINITY
     return Math.max(1, Math.floor((this.capacity - this.estimate(topic, 0)) / (1 + COMPRESSION_GROWTH)))
   }
 
-  /** Whether a batch of this size after compression must not be sent, even alone. */
+  /** Whether a batch of this compressed size is too large even for a request of its own. */
   refuses(topic: string, batchBytes: number): boolean {
     return this.isStrict && batchBytes + PARTITION_FIELD_BYTES + topic.length > this.capacity
   }

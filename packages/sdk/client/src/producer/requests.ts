@@ -45,7 +45,7 @@ export const WRONG_SEQUENCE: ReadonlySet<ErrorCode> = new Set([
   ErrorCode.UNKNOWN_PRODUCER_ID,
 ])
 
-/** Later versions identify topics only by id. */
+/** Produce by topic name. Later versions identify topics only by ID. */
 const ProduceByNameApi = withMaxVersion(12, ProduceApi)
 /** How much later than the broker's own timeout the response may arrive. */
 const RESPONSE_SLACK_MS = 5_000
@@ -55,7 +55,7 @@ export interface RequestDeps {
   readonly cluster: Cluster
   readonly options: ProducerSettings
   readonly size: RequestSize
-  /** Null without idempotence. */
+  /** The source of the producer ID, or null if the producer is not idempotent. */
   readonly ids: ProducerIds | null
   /** Aborted when the producer is closed. */
   readonly signal: AbortSignal
@@ -73,9 +73,15 @@ export class ProduceRequests {
   private readonly ids: ProducerIds | null
   private readonly signal: AbortSignal
   private readonly beforeRequest: RequestDeps['beforeRequest']
-  /** With acks 0: the last connection to each broker. The broker signals an error only by closing it. */
+  /**
+   * The last connection to each broker that was used with acks 0, where a closed connection is the only sign of an
+   * error.
+   */
   private readonly unanswered = new Map<number, Connection>()
-  /** With acks 0: the brokers that have closed a connection. They are asked for responses until they accept a request, so that a denial is reported. */
+  /**
+   * The brokers that closed a connection after a request with acks 0. Requests to them require a response until one
+   * succeeds, so that an authorization error is reported.
+   */
   private readonly suspected = new Set<number>()
   /** Resolves when the last request to a broker was passed to its connection, so that requests are sent in the order of their batches. */
   private readonly lastSent = new Map<number, Promise<void>>()
@@ -88,7 +94,8 @@ export class ProduceRequests {
     this.signal = signal
     this.beforeRequest = beforeRequest
     this.pool = new ConnectionPool(cluster.options)
-    // A lookup that times out closes its connection, after which only an idempotent producer retries without duplicates.
+    // Only an idempotent producer shares its connections with metadata lookups. A lookup that times out closes the
+    // connection, and other producers would then write duplicates when they retry.
     this.stopLending = ids === null ? null : cluster.lend(this.pool)
   }
 
@@ -149,7 +156,10 @@ export class ProduceRequests {
     ])
   }
 
-  /** Topics are identified by id if all have one: a batch for a deleted topic could otherwise be written to the recreated one, after later batches. */
+  /**
+   * Chooses the Produce API, preferring topic IDs if all topics have one. With names, a batch for a deleted topic could
+   * be written to the recreated topic out of order.
+   */
   private apiFor({ topicData }: ProduceRequest): typeof ProduceApi {
     const api = this.ids?.produceApi ?? ProduceApi
     const hasIds = topicData.every(({ topicId }) => topicId !== ZERO_UUID)
@@ -157,7 +167,7 @@ export class ProduceRequests {
     return hasIds || api !== ProduceApi ? api : ProduceByNameApi
   }
 
-  /** Getting a producer id can take long. Batches that expire meanwhile fail, and the others retry. */
+  /** Waits for the producer ID, which can be slow. Batches that expire meanwhile fail, and the others are retried. */
   private async prepare(batches: readonly SentBatch[]): Promise<ProducerEpoch | undefined> {
     if (this.ids === null) return undefined
     const prepared = this.ids.prepare(batches.map(({ queue }) => queue))
@@ -227,7 +237,8 @@ export class ProduceRequests {
   ): Promise<ReadonlyMap<string, PartitionResponse>> {
     const last = this.unanswered.get(leader)
     this.unanswered.set(leader, connection)
-    // A broker that is not the leader any more can only close the connection. The leaders must be looked up before anything else is sent to it.
+    // With acks 0, a former leader can only signal the error by closing the connection. Refresh the metadata before
+    // sending it anything else.
     if (last !== undefined && last !== connection) {
       this.suspected.add(leader)
       throw new ConnectionError(`broker ${leader} closed the connection after requests with acks 0`)
@@ -257,7 +268,7 @@ const UNKNOWN_OFFSET = Object.freeze({
   currentLeader: NO_LEADER,
 })
 
-/** Responses identify topics by name or by id. */
+/** Indexes the results by partition, whether the response identifies topics by name or by ID. */
 function byPartition(
   { topicData }: ProduceRequest,
   responses: ProduceResponse['responses'],

@@ -1,4 +1,4 @@
-// Turns a record with a due time, or a cancellation, into a record of the schedule topic beside its target.
+// Converts a delayed record or a cancellation into a record for the target topic's schedule topic.
 import { argument, ErrorCode, parseDurationLiteral, scheduleTargetProblem, scheduleTopic } from '@millrace/base'
 import { DELIVERY_HEADER_PREFIX, DELIVERY_HEADERS, MAX_SCHEDULE_ID_BYTES, scheduleProblem } from '@millrace/records'
 import type { Cluster } from '../cluster/cluster.ts'
@@ -13,7 +13,9 @@ import type { PartitionChooser } from './partitioner.ts'
 type Encoded = ProducerRecord | Promise<ProducerRecord | Error>
 type AnyRecord = ProducerRecord<unknown, unknown>
 
-/** A symbol, because tracing copies records, and no record of an application may have it. */
+/**
+ * Marks a record as a cancellation. A symbol key survives the copy that tracing makes, and applications cannot set it.
+ */
 const CANCELS = Symbol('cancels')
 const EMPTY = new Uint8Array()
 const CANCELLATION = argument.objectOf<Cancellation>(
@@ -24,7 +26,7 @@ const CANCELLATION = argument.objectOf<Cancellation>(
   },
 )
 
-/** The record that stands for a cancellation on its way through the producer. */
+/** Wraps a cancellation in a record, so that it can take the normal send path. */
 export function cancellationRecord(cancellation: Cancellation): ProducerRecord<never, never> {
   check('producer.cancel', CANCELLATION, cancellation)
   const record = { topic: cancellation.topic, scheduleId: cancellation.scheduleId, value: null, [CANCELS]: true }
@@ -35,13 +37,13 @@ export function isScheduled({ deliverAt, deliverAfter, scheduleId }: AnyRecord):
   return deliverAt !== undefined || deliverAfter !== undefined || scheduleId !== undefined
 }
 
-/** The milliseconds of a duration, rounded up so that nothing is early; NaN if it is not one. */
+/** Converts a duration to milliseconds, rounding up so that no delivery is early. Returns NaN if it is invalid. */
 export function delayMs(duration: unknown): number {
   const ms = typeof duration === 'string' ? parseDurationLiteral(duration) : duration
   return typeof ms === 'number' && ms >= 0 && Number.isFinite(ms) ? Math.ceil(ms) : Number.NaN
 }
 
-/** What is fixed at the time of `send`. */
+/** A record's schedule, which is fixed when `send` is called. */
 interface Schedule {
   readonly id: string
   readonly timestamp: number
@@ -64,12 +66,15 @@ export class Scheduling {
     this.deps = deps
   }
 
-  /** What stands for a record while it waits for `wrap`, so that it keeps its order among those of the schedule topic. */
+  /** Returns a placeholder that holds a record's position in the schedule topic's send order until `wrap` completes. */
   static placeholder({ topic, value }: AnyRecord): ProducerRecord {
     return { topic: scheduleTopic(topic), partition: 0, value: value as Data | null }
   }
 
-  /** The record for the schedule topic. A promise never rejects, but resolves with the error. Throws `TypeError` and `KafkaError`. */
+  /**
+   * Builds the record for the schedule topic. Throws `TypeError` or `KafkaError`. If the result is a promise, it
+   * resolves with the error instead of rejecting.
+   */
   wrap(record: AnyRecord, encoded: Encoded): Encoded {
     const { cluster, chooser, signal, deliveryTimeoutMs: timeoutMs } = this.deps
     const { topic, partition = 0 } = record
@@ -112,7 +117,10 @@ export class Scheduling {
     return { ...common, value: record.value ?? EMPTY, headers }
   }
 
-  /** A key is hashed at the delivery, because the topic may have more partitions by then. The scheduler cannot call a custom partitioner. */
+  /**
+   * Returns the headers that route a record to its target. Keys are hashed at delivery, because the topic may have more
+   * partitions by then. A custom partitioner runs now, because the scheduler cannot call it.
+   */
   private routingHeaders(record: ProducerRecord, target: TopicMetadata): (readonly [string, Data | number])[] {
     const { chooser } = this.deps
     const { hashName } = chooser
@@ -127,7 +135,10 @@ export class Scheduling {
   }
 }
 
-/** A delay stays relative to the timestamp of its record, which a test cluster moves with its clock. */
+/**
+ * Builds the due time header. A delay is kept relative to the record's timestamp, so that it follows a test cluster's
+ * clock.
+ */
 function dueHeader({ topic, deliverAt, deliverAfter }: AnyRecord): Schedule['due'] {
   const invalid = (problem: string): TypeError => new TypeError(`topic ${topic}: ${problem}`)
   if ((deliverAt === undefined) === (deliverAfter === undefined))

@@ -23,7 +23,7 @@ export interface SenderHooks {
   readonly flushes: Flushes
   /** Called when records have left the buffer. */
   readonly released: () => void
-  /** Null without transactions. */
+  /** The source of the producer ID for transactions, or null for a non-transactional producer. */
   readonly transactional: ProducerIds | null
   /** Aborted when the producer is closed. */
   readonly signal: AbortSignal
@@ -31,7 +31,7 @@ export interface SenderHooks {
   readonly beforeRequest: RequestDeps['beforeRequest']
 }
 
-/** Metadata is refreshed at this share of its maximum age, so that the records of a busy producer never wait for it. */
+/** Metadata is refreshed at this fraction of its maximum age, so that a busy producer never waits for it. */
 const REFRESH_AGE = 0.9
 
 /** Sends the batches of all partitions to their leaders, and retries them until they are written or fail permanently. */
@@ -49,7 +49,7 @@ export class ProducerSender {
   /** The number of requests in flight to each broker. */
   private readonly inFlight = new Map<number, number>()
   private readonly refresher: MetadataRefresher
-  /** Null without idempotence. */
+  /** The source of the producer ID, or null if the producer is not idempotent. */
   private readonly ids: ProducerIds | null
   private readonly failed: FailedBatches
   private buffered = 0
@@ -130,7 +130,10 @@ export class ProducerSender {
     if (this.active.size > 0) this.schedule()
   }
 
-  /** Takes a record out of its batch, unless the batch is written or may have been written. While it is in flight, the response decides. */
+  /**
+   * Removes a record from its batch, unless the batch may have been written. For a batch in flight, the decision waits
+   * for the response.
+   */
   withdraw(topic: string, first: ProducerBatch, withdrawal: Withdrawal): void {
     const batch = first.findBatch(withdrawal)
     batch.withdrawals.push(withdrawal)
@@ -153,7 +156,7 @@ export class ProducerSender {
     for (const queue of [...this.queues.values()].flat()) queue.sequence?.restart()
   }
 
-  /** Fails all waiting batches. Those in flight get their response. */
+  /** Fails all waiting batches. Batches in flight complete normally. */
   discard(error: () => Error): void {
     for (const queue of [...this.queues.values()].flat())
       for (const batch of queue.clear()) {
@@ -214,7 +217,9 @@ export class ProducerSender {
     return this.buffered >= this.options.bufferBytes
   }
 
-  /** When the buffer is full no batch waits for `lingerMs`: it would get no more records. */
+  /**
+   * Returns when a queue's next batch is due. A full buffer disables `lingerMs`, because no more records can arrive.
+   */
   private dueAt(queue: PartitionQueue): number {
     return queue.dueAt(this.isFull ? Number.POSITIVE_INFINITY : this.hooks.flushes.flushedEpoch)
   }
@@ -235,11 +240,11 @@ export class ProducerSender {
       }
       const due = this.dueAt(queue)
       if (isSent && due <= now) this.schedule()
-      // A batch that is due and was not sent waits for a response from its leader, after which this method runs again.
+      // A due batch that could not be sent needs no timer, because its leader's next response runs this method again.
       next = Math.min(next, due > now ? due : Number.POSITIVE_INFINITY, head.deadline)
     }
     for (const [leader, { batches }] of requests) {
-      // Otherwise the first partitions could fill every request.
+      // Move these queues to the back, so that the same partitions do not fill every request.
       for (const { queue } of batches) if (this.active.delete(queue)) this.active.add(queue)
       void this.send(leader, batches)
     }
@@ -291,7 +296,7 @@ export class ProducerSender {
       return this.failWaiting(queue, error)
     }
     this.failed.leaderless({ queue, batch: queue.head as ProducerBatch }, now)
-    // No response is pending that would trigger the next attempt.
+    // Schedule the next attempt here, because no pending response will trigger it.
     if (queue.notBefore <= now) this.schedule()
   }
 
@@ -305,7 +310,7 @@ export class ProducerSender {
     }
   }
 
-  /** Never rejects. */
+  /** Sends batches to a leader and handles their outcomes. Never rejects. */
   private async send(leader: number, batches: readonly SentBatch[]): Promise<void> {
     this.inFlight.set(leader, (this.inFlight.get(leader) ?? 0) + 1)
     const outcomes = await this.requests.send(leader, batches)
@@ -316,7 +321,8 @@ export class ProducerSender {
       this.blocked.delete(sent.queue)
       if (!sent.queue.empty) this.active.add(sent.queue)
     }
-    // Those that were to be retried would wait for a leader, or until they expire.
+    // After `abandon`, fail the batches that were just requeued. They would otherwise wait for a leader or until they
+    // expire.
     if (this.abandoned !== null) this.discard(this.abandoned)
     if (this.active.size > 0) this.schedule()
   }
@@ -341,7 +347,7 @@ export class ProducerSender {
     this.wakeAt(queue.nextDeadline, now)
   }
 
-  /** Returns the time at which the next batch expires. */
+  /** Fails the expired batches of blocked queues, and returns the time at which the next one expires. */
   private expireBlocked(now: number): number {
     let next = Number.POSITIVE_INFINITY
     for (const queue of this.blocked) {

@@ -8,7 +8,9 @@ const { objectOf, optional } = argument
 
 type RecordInStream<K, V> = Omit<ProducerRecord<K, V>, 'topic'> & { readonly topic?: string }
 
-/** What a stream writes: a record, which needs no topic if the stream has one, or only its value as a string or bytes. */
+/**
+ * A chunk for a producer stream: a record, or just a value as a string or bytes. The topic defaults to the stream's.
+ */
 export type StreamedRecord<K = Data, V = Data> = Data | RecordInStream<K, V>
 
 /** Options of `producer.stream`. */
@@ -29,7 +31,10 @@ export interface StreamTarget<K, V> {
   readonly flush: () => Promise<void>
 }
 
-/** Sends what is written to it. `finish` is emitted when all records are acknowledged. A record that fails destroys the stream with its error. */
+/**
+ * A writable stream that sends each chunk as a record. It emits `finish` when all records are acknowledged, and is
+ * destroyed with the error if a record fails.
+ */
 export class ProducerStream<K, V> extends Writable implements Waiter {
   private readonly target: StreamTarget<K, V>
   private readonly topic: string | undefined
@@ -68,7 +73,7 @@ export class ProducerStream<K, V> extends Writable implements Waiter {
   private toRecord(chunk: StreamedRecord<K, V>): ProducerRecord<K, V> {
     const { topic } = this
     const record = (isData(chunk) ? { value: chunk } : chunk) as RecordInStream<K, V>
-    // A chunk of another type gets its error from record validation.
+    // Pass invalid chunks through, so that record validation reports them.
     if (topic === undefined || typeof record !== 'object') return record as ProducerRecord<K, V>
     return { ...record, topic: record.topic ?? topic }
   }

@@ -18,11 +18,14 @@ export interface OffsetRange {
 /** The offsets of a partition that a response has locked for this worker. */
 export interface Acquired {
   readonly jobs: readonly Job[]
-  /** The offsets without a record, which must be acknowledged too: those of transaction markers and of compacted records. */
+  /** The offsets of transaction markers and compacted records. They have no job, but must be acknowledged too. */
   readonly gaps: readonly OffsetRange[]
 }
 
-/** Picks the acquired records out of the batches, which also hold those of other workers. Throws `ProtocolError` for a corrupt batch. */
+/**
+ * Extracts this worker's acquired records from batches that also contain other workers' records. Throws `ProtocolError`
+ * for a corrupt batch.
+ */
 export function readAcquired(
   { topic, partition }: TopicPartition,
   data: Pick<PartitionData, 'records' | 'acquiredRecords'>,
@@ -43,7 +46,10 @@ export function readAcquired(
   return { jobs, gaps: findGaps(ranges, jobs, extent.next) }
 }
 
-/** An offset from `end` on is beyond the batches of the response. It may have a record, so it is released. */
+/**
+ * Finds the acquired offsets without a job. Offsets from `end` on lie beyond the returned batches and may hold records,
+ * so they are released rather than acknowledged as gaps.
+ */
 function findGaps(ranges: PartitionData['acquiredRecords'], jobs: readonly Job[], end: number): OffsetRange[] {
   const gaps: OffsetRange[] = []
   const add = (firstOffset: number, lastOffset: number, type: number): void => {

@@ -17,7 +17,7 @@ export interface AttemptDeps<K, V> extends Pick<RunDeps<K, V>, 'cluster' | 'grou
   readonly config: Pick<ShareGroupConfig, 'deliveryLimit' | 'isLimitKnown' | 'deadLetterTopic'>
 }
 
-/** An acknowledgement, or what to do after a delay: retry the record, or only its dead letter. */
+/** The outcome of an attempt: an acknowledgement, or a delayed retry of either the handler or the dead letter write. */
 export type Verdict = Acknowledgement['type'] | { readonly delayMs: number; readonly next: 'retry' | 'dead letter' }
 
 const WRITE_RETRY_MS = 5_000
@@ -25,10 +25,11 @@ const ACCESS_RETRY = { backoffMs: 1_000, backoffMaxMs: 10_000 }
 const MAX_WARNINGS = 100
 
 /**
- * Calls the handler, and decides what becomes of the record.
+ * Calls the handler, and decides what happens to the record.
  *
- * The broker drops a record whose last delivery ends without an accept or a reject, and tells nobody. So a worker never releases a failed record into
- * its last deliveries: it makes the remaining attempts itself. They are left for a record whose workers died, and the very last takes it to `deadLetter`.
+ * The broker silently drops a record whose last delivery ends without an accept or a reject. Near the delivery limit, a
+ * worker therefore retries a failed record itself instead of releasing it. This saves the last deliveries for worker
+ * crashes, and the very last for writing the record to `deadLetter`.
  */
 export class Attempts<K, V> {
   private readonly deps: AttemptDeps<K, V>
@@ -37,7 +38,7 @@ export class Attempts<K, V> {
   private readonly deadLetters: DeadLetterWriter | null
   private readonly retries: DelayedRetries | null
   private isFormatWaiting = false
-  /** The denials that were reported since a job last recovered from one. */
+  /** The authorization errors already warned about. The set is cleared when a job recovers from such an error. */
   private readonly warned = new Set<string>()
 
   constructor(deps: AttemptDeps<K, V>, options: QueueRunOptions, handler: RecordHandler<K, V>) {
@@ -83,7 +84,7 @@ export class Attempts<K, V> {
       }
   }
 
-  /** Whether the next delivery is known not to be the last. */
+  /** Whether a job is safe to release, because its next delivery is known not to be its last. */
   mayRelease(job: Job): boolean {
     const { deliveryLimit, isLimitKnown } = this.deps.config
     return isLimitKnown && job.deliveryCount + 1 < deliveryLimit
@@ -94,7 +95,10 @@ export class Attempts<K, V> {
     return job.deliveryCount >= this.firstSuspectDelivery
   }
 
-  /** A handler that throws has not crashed its worker, so its record must not become a suspect: ordinary retries would then run one at a time. */
+  /**
+   * Whether a failed job is released for its retry. It is kept if the next delivery would make it a suspect (see
+   * `Isolation`), because ordinary retries would then run one at a time.
+   */
   retriesElsewhere(job: Job): boolean {
     return this.mayRelease(job) && job.deliveryCount + 1 < this.firstSuspectDelivery
   }
@@ -107,15 +111,19 @@ export class Attempts<K, V> {
     return this.retries === null ? { record, failures: attempt - 1 } : readRetried(record)
   }
 
-  /** A record is a suspect at the last two deliveries that reach the handler, but never at its first. */
+  /**
+   * The delivery count from which a record is suspected of crashing workers. This covers the last two deliveries that
+   * reach the handler, but never the first.
+   */
   private get firstSuspectDelivery(): number {
     const lastHandled = this.deps.config.deliveryLimit - (this.deadLetters === null ? 0 : 1)
     return Math.max(2, lastHandled - 1)
   }
 
   /**
-   * A missing permission is not the job's fault, so it counts no attempt. The job keeps its lock, because a release or a restart would use up a delivery,
-   * and its slot, so that the worker does not take every other job, too. False if the job is no longer to be handled.
+   * Waits after an authorization error, which does not count as an attempt. The job keeps its lock, because a release
+   * or restart would use up a delivery. It also keeps its slot, so that the worker does not acquire all the other jobs.
+   * Resolves with false if the job should no longer be handled.
    */
   private async waitForAccess(job: Job, error: unknown, tries: number): Promise<boolean> {
     const { cluster, group, signal } = this.deps
@@ -135,7 +143,7 @@ export class Attempts<K, V> {
   private afterFailure(job: Job, error: unknown): Verdict | Promise<Verdict> {
     const { cluster, signal } = this.deps
     const { attempts, delayMs: backoffMs, maxDelayMs: backoffMaxMs } = this.retry
-    // The failure may be caused by the shutdown.
+    // The shutdown may have caused the failure, so release the job to another worker.
     if (signal.aborted && this.mayRelease(job)) return 'release'
     if (this.retries !== null) return this.retryLater(this.retries, job, error)
     if (job.attempt >= attempts || isFinal(error)) return this.giveUp(job, { error, attempts: job.attempt })
@@ -143,7 +151,7 @@ export class Attempts<K, V> {
     return { delayMs, next: 'retry' }
   }
 
-  /** A record whose retry cannot be scheduled stays with the broker, and its failure is not counted. */
+  /** Schedules a delayed retry. If that fails, the record stays in the queue and the attempt is not counted. */
   private async retryLater(retries: DelayedRetries, job: Job, error: unknown): Promise<Verdict> {
     const { cluster, group, signal } = this.deps
     const retried = this.retried(job)
@@ -157,7 +165,10 @@ export class Attempts<K, V> {
     return this.giveUp(job, { error, attempts: retried.failures + 1 })
   }
 
-  /** A record in `deadLetter` is accepted, because a reject would also put it into the dead letter topic of the group. */
+  /**
+   * Writes a job to `deadLetter`, or rejects it if there is none. A dead-lettered job is accepted, because a reject
+   * would also write it to the group's own dead letter topic.
+   */
   private async giveUp(job: Job, failure: HandlerFailure): Promise<Verdict> {
     if (this.deadLetters === null) return this.reject(job, failure)
     try {
@@ -168,7 +179,10 @@ export class Attempts<K, V> {
     }
   }
 
-  /** A worker that stopped instead would use up a delivery with each restart, until the broker drops the record. */
+  /**
+   * Keeps a job whose dead letter could not be written. Stopping the worker instead would use up a delivery at each
+   * restart, until the broker dropped the record.
+   */
   private keep(job: Job, failure: HandlerFailure, error: unknown): Verdict {
     const { cluster, group, signal } = this.deps
     if (job.failure === null && job.loss === null && !signal.aborted)
@@ -195,8 +209,8 @@ export class Attempts<K, V> {
   }
 
   /**
-   * Waits for what the formats need, after any error: a worker that stopped instead would use up a delivery with each restart. False if the record is no
-   * longer to be handled.
+   * Waits until the formats can decode a job. Every error is retried, because stopping the worker would use up a
+   * delivery at each restart. Resolves with false if the job should no longer be handled.
    */
   private async awaitFormats(job: Job, first: Promise<void>): Promise<boolean> {
     const { cluster, decoder, signal } = this.deps

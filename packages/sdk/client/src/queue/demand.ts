@@ -1,5 +1,5 @@
-// How many jobs a worker fetches, and from which brokers. A worker that takes too few idles during each round trip.
-// One that takes too many keeps them from other workers, and cannot give them back without using up a delivery.
+// Decides how many jobs a worker fetches, and from which brokers. With too few, the worker idles during each round
+// trip. With too many, it withholds jobs from other workers, and releasing a job uses up one of its deliveries.
 
 /** How much a fetch may acquire. */
 export interface Demand {
@@ -10,16 +10,16 @@ export interface Demand {
 }
 
 export interface TopicDemand {
-  /** How many jobs the worker wants beyond its free slots. It is negative if too many wait. */
+  /** How many jobs the worker wants beyond its free slots. Negative if too many jobs are already waiting. */
   readonly extra: number
-  /** How many jobs a fetch may bring without keeping them from other workers for long. */
+  /** How many jobs a fetch may acquire without withholding them from other workers for long. */
   readonly tolerated: number
 }
 
 /** What a worker wants from all brokers together. */
 export interface WorkerDemand extends Demand {
   readonly freeSlots: number
-  /** Returns null for a topic of which the worker has enough jobs. */
+  /** Returns the demand for a topic, or null if the worker has enough of its jobs. */
   readonly ofTopic: (topic: string) => TopicDemand | null
 }
 
@@ -28,33 +28,42 @@ export interface BrokerDemand extends Demand {
   readonly topics: ReadonlySet<string>
 }
 
-/** A fetch has one limit for all its topics. The demand for the others may bring a topic this much work. */
+/**
+ * How much work, in handler time, a fetch may acquire for one topic. A fetch has a single record limit, so one topic
+ * can use up the demand that was meant for the others.
+ */
 const TOLERATED_MS = 1_000
-/** A free slot waits for the request in flight and then for its own fetch. The third round trip absorbs jitter. */
+/** The prefetch horizon in round trips: one for the request in flight, one for the next fetch, and one for jitter. */
 const HORIZON_ROUND_TRIPS = 3
-/** Even near its brokers, a worker takes work for this long, so that short jobs share their requests. */
+/** The minimum prefetch horizon, so that short jobs are fetched in batches even when latency is low. */
 const MIN_HORIZON_MS = 100
 /** Jobs that take more round trips than this are not prefetched, because their slots idle at most a tenth of the time. */
 const LONG_JOB_ROUND_TRIPS = 15
-/** A job that lasts as long as this many long ones has stalled, and says nothing about the speed of the next. */
+/**
+ * A job that takes this multiple of the long-job threshold counts as stalled, and is left out of the average duration.
+ */
 const STALL_LONG_JOBS = 4
-/** A few short jobs say little about the next thousand, so each one justifies prefetching only this many. */
+/** Each completed short job allows this many to be prefetched, because a small sample says little about later jobs. */
 const GROWTH = 4
 const MAX_JOBS_PER_MS = 10
-/** A slower response is a stall, which must not make the worker hoard jobs afterwards. */
+/** The cap on a round-trip sample, so that one stalled response does not make the worker hoard jobs afterwards. */
 const MAX_ROUND_TRIP_MS = 500
 /** The weight of a new sample in the moving average of the round-trip time. */
 const SAMPLE_WEIGHT = 1 / 4
 
 /**
- * Decides how many jobs a worker takes beyond its free slots: as many as its handlers could finish within the horizon.
- * That follows from the duration of jobs. The achieved rate would confirm itself, because it is low when slots idle.
+ * Decides how many jobs a worker fetches beyond its free slots: as many as its handlers could finish within the
+ * prefetch horizon. The estimate uses job durations rather than throughput, because idle slots lower the throughput,
+ * which would keep the prefetch too low.
  */
 export class Prefetch {
   private readonly concurrency: number
   private horizonMs = MIN_HORIZON_MS
   private longJobMs = MIN_HORIZON_MS
-  /** The number of recent jobs, how many of them stalled, and the duration of the others. All decay over the horizon. */
+  /**
+   * Statistics of recent jobs: their count, how many stalled, and the total duration of the rest. All three decay over
+   * the prefetch horizon.
+   */
   private jobs = 0
   private stalls = 0
   private totalMs = 0
@@ -103,11 +112,11 @@ export class Prefetch {
 /** How much of its demand a fetch has acquired. */
 const FILL = { empty: 0, partial: 1, full: 2 } as const
 
-/** What the fetches from one broker have shown: whether jobs wait there, and how long it takes to get them. */
+/** Estimates from past fetches whether a broker has jobs waiting, and its round-trip time. */
 export class Supply {
   /** The topics of the assigned partitions that this broker leads. */
   topics: ReadonlySet<string> = new Set()
-  /** The topics that had jobs in a full fetch, and have not run out since. */
+  /** The topics with a backlog: they returned jobs in a fetch that hit its limit, and have not run out since. */
   private readonly backlogs = new Set<string>()
   private lastFetched: ReadonlySet<string> = new Set()
   private fill: number = FILL.empty
@@ -118,7 +127,7 @@ export class Supply {
     return this.averageMs
   }
 
-  /** A response has jobs of this topic. Call it before `fetched`. */
+  /** Records that a response contained jobs of this topic. Call it before `fetched`. */
   delivered(topic: string): void {
     this.backlogs.add(topic)
   }
@@ -127,19 +136,20 @@ export class Supply {
     this.lastFetched = topics
     if (records < maxRecords) for (const topic of topics) this.backlogs.delete(topic)
     this.fill = records >= maxRecords ? FILL.full : records > 0 ? FILL.partial : FILL.empty
-    // The broker may have held any other fetch for an unknown time.
+    // Sample only brief fetches that returned records. Other fetches may include an unknown long-poll wait.
     if (isBrief === true && records > 0)
       this.averageMs += SAMPLE_WEIGHT * (Math.min(elapsedMs, MAX_ROUND_TRIP_MS) - this.averageMs)
   }
 
-  /** A broker that has failed leaves its share to the others. */
+  /** Treats a failed broker as empty, so that its share of the demand goes to other brokers. */
   failed(): void {
     this.fill = FILL.empty
   }
 
   /**
-   * This broker's part of the worker's demand. It shares only with the brokers whose last fetch was at least as full,
-   * so idle brokers take nothing from a busy one. After a full fetch, the next is brief and measures the round trip.
+   * Returns this broker's share of the worker's demand. The demand is split only with brokers whose last fetch was at
+   * least as full, so idle brokers do not reduce a busy broker's share. A full fetch is followed by a brief one, which
+   * measures the round trip.
    */
   share(demand: WorkerDemand, all: readonly Supply[]): BrokerDemand | null {
     const peers = all.filter((other) => other === this || other.fill >= this.fill)
@@ -153,7 +163,8 @@ export class Supply {
       const records = topics.reduce((sum, { extra }) => sum + extra, demand.freeSlots / peers.length)
       return Math.max(1, Math.ceil(Math.min(records, demand.maxRecords / peers.length)))
     }
-    // A backlog of long jobs would fill the demand for short ones, so the two kinds are fetched alternately.
+    // Fetch topics with long and short jobs alternately, or a backlog of long jobs would use up the demand for short
+    // ones.
     const total = recordsFor(wanted)
     const { long = [], short = [] } = Object.groupBy(wanted, (one) =>
       this.backlogs.has(one.topic) && Math.max(one.tolerated, recordsFor([one])) < total ? 'long' : 'short',
@@ -164,7 +175,7 @@ export class Supply {
       topics: new Set(chosen.map(({ topic }) => topic)),
       maxRecords: recordsFor(chosen),
       maxBytes: Math.ceil(demand.maxBytes / peers.length),
-      // A topic that is left out may be needed again soon.
+      // Keep the fetch brief if it omits a topic, because that topic may need a fetch soon.
       isBrief: demand.isBrief === true || this.fill === FILL.full || chosen.length < this.topics.size,
     }
   }

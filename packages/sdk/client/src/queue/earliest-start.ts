@@ -9,15 +9,19 @@ import { type ConfigDeps, isRefusal, type ShareGroupConfig } from './group-confi
 import { sharePartitionKey, type SharePartition } from './job.ts'
 
 /**
- * Enforces `from: 'earliest'`. The first fetch from a partition fixes the group's start there for good, by the leader's own copy of
- * `share.auto.offset.reset`. So a worker fetches only from a leader that is known to have that config, or from partitions that the group has started.
+ * Enforces `from: 'earliest'`. The first fetch from a partition permanently sets the group's start offset, using the
+ * leader's copy of `share.auto.offset.reset`. A worker therefore fetches only if the leader is known to have that
+ * config, or the group has already started in the partition.
  */
 export class EarliestStart {
   private readonly deps: ConfigDeps
   private readonly config: ShareGroupConfig
-  /** The brokers that are known to have the config. */
+  /** The brokers that are known to have the group's `share.auto.offset.reset`. */
   private readonly confirmed = new Set<number>()
-  /** Set if the brokers refuse to read or to set the config. `started` has the partitions, by `sharePartitionKey`, to which it no longer matters. */
+  /**
+   * Set if the brokers refuse to read or set the config. `started` holds the `sharePartitionKey` of each partition that
+   * already has a start offset and so does not need the config.
+   */
   private refusal: { readonly error: KafkaError; readonly started: ReadonlySet<string> } | null = null
 
   constructor(deps: ConfigDeps, config: ShareGroupConfig) {
@@ -41,7 +45,10 @@ export class EarliestStart {
     }
   }
 
-  /** Null if these partitions may be fetched from this leader now. Otherwise a promise that resolves when they may, and rejects while they may not. */
+  /**
+   * Returns null if the partitions may be fetched from this leader now. Otherwise checks the leader's config, and
+   * returns a promise that rejects if fetching is not safe yet.
+   */
   beforeFetch(leader: number, connection: Connection, partitions: Iterable<SharePartition>): Promise<void> | null {
     const { refusal } = this
     if (this.confirmed.has(leader)) return null
@@ -57,13 +64,13 @@ export class EarliestStart {
 
   private async confirm(leader: number, connection: Connection): Promise<void> {
     if (await this.config.hasOffsetReset(connection)) return void this.confirmed.add(leader)
-    // The leader is usually behind with its metadata, but the config may also have been removed.
+    // Set the config again. Usually the leader's metadata is just lagging, but the config may have been removed.
     await this.config.setEarliest()
     const problem = `broker ${leader} does not know share.auto.offset.reset of the group yet`
     throw new KafkaError(ErrorCode.LEADER_NOT_AVAILABLE, `group ${this.deps.group}`, problem)
   }
 
-  /** The keys of all partitions of these topics; null if there are none, or if the group has not started in all of them. */
+  /** Returns the keys of all partitions of these topics, or null if there are none or any lacks a start offset. */
   private async startedPartitions(topics: readonly string[]): Promise<ReadonlySet<string> | null> {
     const { cluster, pool, group, signal } = this.deps
     const offsets = await new ShareGroupAdmin(new AdminCalls(cluster, pool)).offsets(group, { signal })
@@ -79,7 +86,7 @@ export class EarliestStart {
 
   private explain(error: KafkaError): KafkaError {
     const what = `group ${this.deps.group} would skip the waiting jobs, because from: 'earliest' cannot be applied`
-    // It implies `describe-configs`, so one command suffices.
+    // Suggest `alter-configs`, which implies `describe-configs`, so that a single grant is enough.
     if (error instanceof AuthorizationError) return error.with({ what, operation: 'alter-configs' })
     const fix =
       "Set share.auto.offset.reset=earliest for the group by other means, and use from: 'latest', which leaves that config as it is."

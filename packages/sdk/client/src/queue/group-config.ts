@@ -22,7 +22,7 @@ const GROUP_RESOURCE = 32
 const GROUP_SOURCE = 8
 const DEFAULT_DELIVERY_LIMIT = 5
 const REFRESH_MS = 30_000
-/** A decision that depends on a config accepts a value of this age, and waits as long for a newer one. */
+/** The maximum age of a config value used in a decision, and also the longest wait for a refresh. */
 const FRESH_MS = 1_000
 
 export interface ConfigDeps {
@@ -32,17 +32,17 @@ export interface ConfigDeps {
   readonly signal: AbortSignal
 }
 
-/** The configs of a share group that a worker must know, because no response of the group's own APIs has them. */
+/** The share group configs that a worker needs. They are read separately, because the share group APIs omit them. */
 export class ShareGroupConfig {
   mayRenew = true
   /** Where the broker writes rejected records; null if it drops them. */
   deadLetterTopic: string | null = null
   private readonly deps: ConfigDeps
   private readonly call: AdminCall
-  /** Null if the brokers report none for the group. In Apache Kafka 4.2 only brokers have a limit. */
+  /** The group's own delivery limit, or null if none is reported. Apache Kafka 4.2 has only a broker-level limit. */
   private groupLimit: number | null = null
   private brokerLimit: number | null = null
-  /** Whether a warning says that the configs cannot be read. */
+  /** Whether the worker has already warned that it cannot read the configs. */
   private isUnreadable = false
   private lastRefresh = { sentMs: Number.NEGATIVE_INFINITY, done: Promise.resolve() }
 
@@ -52,7 +52,7 @@ export class ShareGroupConfig {
     this.call = new AdminCall(new AdminCalls(cluster, pool), cluster.retryPolicy(signal))
   }
 
-  /** The broker drops a record that is not accepted or rejected at this delivery. */
+  /** The maximum number of deliveries. The broker drops a record that is not accepted or rejected by then. */
   get deliveryLimit(): number {
     return this.groupLimit ?? this.brokerLimit ?? DEFAULT_DELIVERY_LIMIT
   }
@@ -92,7 +92,9 @@ export class ShareGroupConfig {
     }
   }
 
-  /** Reads the configs again, unless that was done within `maxAgeMs`. Never rejects: without a prompt response, the known values stay. */
+  /**
+   * Rereads the configs if they are older than `maxAgeMs`. Keeps the old values if the response is slow. Never rejects.
+   */
   refresh(maxAgeMs = FRESH_MS): Promise<void> {
     const sentMs = this.deps.cluster.world.now()
     if (sentMs - this.lastRefresh.sentMs >= maxAgeMs)
@@ -100,7 +102,9 @@ export class ShareGroupConfig {
     return this.lastRefresh.done
   }
 
-  /** Warns once about a refusal, until a read succeeds again. */
+  /**
+   * Reads the group and broker configs. A refusal causes one warning, which is not repeated until a read has succeeded.
+   */
   private async readAll(): Promise<void> {
     const { cluster, group } = this.deps
     try {
@@ -118,7 +122,7 @@ export class ShareGroupConfig {
     }
   }
 
-  /** Resolves with whether the group has its own `share.auto.offset.reset`. */
+  /** Reads the group's configs, and resolves with whether it has its own `share.auto.offset.reset`. */
   private async read(): Promise<boolean> {
     const { group } = this.deps
     const request = requestFor(GROUP_RESOURCE, group, [OFFSET_RESET, DELIVERY_LIMIT, RENEW, DEAD_LETTER_TOPIC])
@@ -131,7 +135,10 @@ export class ShareGroupConfig {
     return configs.get(OFFSET_RESET)?.configSource === GROUP_SOURCE
   }
 
-  /** Takes the lowest limit, because the brokers differ during the rolling restart that changes it. Rejects if a broker refuses to tell. */
+  /**
+   * Reads the lowest delivery limit of all brokers, which can differ during a rolling restart. Rejects if a broker
+   * refuses.
+   */
   private async readBrokerLimit(): Promise<void> {
     const { cluster } = this.deps
     if (this.groupLimit !== null) return
@@ -160,7 +167,7 @@ export class ShareGroupConfig {
   }
 }
 
-/** Whether the brokers have responded, and would respond the same again. */
+/** Whether an error is a definite refusal by the brokers, which a retry would not change. */
 export function isRefusal(error: unknown): error is KafkaError {
   return error instanceof KafkaError && !error.retriable && error.code !== ErrorCode.UNKNOWN_SERVER_ERROR
 }

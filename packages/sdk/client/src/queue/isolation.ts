@@ -1,9 +1,12 @@
-// A crash uses up a delivery of every job that the worker holds, and nobody learns which job caused it. So a job near its delivery limit is a suspect:
+// A crash uses up a delivery of every job that the worker holds, and does not reveal which job caused it. A job near
+// its delivery limit is therefore treated as a suspect:
 //
-// 1. It runs alone, and the worker takes no more jobs while it has one.
-// 2. It starts when the brokers have responded to all requests. Earlier jobs are then safe, and no further suspect is on its way.
-// 3. Suspects that are held together run in opposite orders at consecutive deliveries. Those that waited behind the culprit precede it next time.
-// 4. After a suspect, and at its start, a worker fetches one job at a time and then more and more, so that it rarely holds suspects together.
+// 1. A suspect runs alone, and the worker fetches no more jobs while it holds one.
+// 2. A suspect starts only after all requests have completed, so earlier jobs are acknowledged and no other suspect is
+//    in flight.
+// 3. Suspects that are held together run in reverse order at each delivery, so jobs that waited behind the culprit run
+//    before it next time.
+// 4. At startup and after a suspect, the worker ramps up from one job per fetch, so it rarely holds several suspects.
 import type { ClientTimer, ClientWorld } from '../world.ts'
 import type { Demand } from './demand.ts'
 import type { Job } from './job.ts'
@@ -12,24 +15,24 @@ export interface IsolationDeps {
   readonly world: ClientWorld
   readonly group: string
   readonly isSuspect: (job: Job) => boolean
-  /** Whether no request is in flight, and no acknowledgement waits for one. */
+  /** Whether no request is in flight and no acknowledgement is waiting to be sent. */
   readonly isSettled: () => boolean
-  /** Without renewals, the lock of a suspect would expire while it waits. */
+  /** Whether locks can be renewed. If not, a suspect's lock would expire while it waits to run alone. */
   readonly mayRenew: () => boolean
 }
 
-/** The longest wait for brokers that do not respond. */
+/** How long a suspect waits for unresponsive brokers before it starts. */
 const SETTLE_MS = 2_000
-/** The longest wait for handlers, which may never return. */
+/** How long a suspect waits for running handlers, which may never return. */
 const HANDLERS_MS = 600_000
-/** For this long after a suspect, brokers hold fetches only briefly, because the next one would wait for them. */
+/** Fetches use a short wait for this long after a suspect, because a long poll would delay the next suspect. */
 const BRIEF_MS = 1_000
 
 /** Keeps a job that crashes its worker from using up the deliveries of other jobs. */
 export class Isolation {
   private readonly deps: IsolationDeps
   private readonly wake: () => void
-  /** The last one is next. */
+  /** The suspects that have not started. They are taken from the end of the list. */
   private waiting: Job[] = []
   private running: Job | null = null
   /** The most records that one round of fetches may take. */
@@ -43,12 +46,12 @@ export class Isolation {
     this.wake = wake
   }
 
-  /** While true, no other job is started or fetched. */
+  /** Whether a suspect is running or waiting. If so, no other job is started or fetched. */
   get isActive(): boolean {
     return this.running !== null || this.waiting.length > 0
   }
 
-  /** The part of the worker's demand that it may fetch. */
+  /** Caps the worker's demand at what may be fetched now. Returns null while the worker holds a suspect. */
   limit({ maxRecords, maxBytes }: Demand, nowMs: number): Demand | null {
     if (this.isActive) return null
     return { maxRecords: Math.min(maxRecords, this.window), maxBytes, isBrief: nowMs < this.briefUntilMs }
@@ -66,7 +69,7 @@ export class Isolation {
     return jobs.filter((job) => !isSuspect(job))
   }
 
-  /** The suspect that may start now, while so many handlers run. Call it only if a slot is free. */
+  /** Returns the suspect that may start now, given the number of running handlers. Call it only if a slot is free. */
   next(handlers: number): Job | null {
     const job = this.waiting.at(-1)
     if (job === undefined) {
@@ -81,7 +84,7 @@ export class Isolation {
     return job
   }
 
-  /** Forgets a job whose handler has returned, or whose lock is lost. Returns whether it had not started. */
+  /** Removes a job whose handler has returned or whose lock is lost. Returns true if the job was still waiting. */
   remove(job: Job): boolean {
     if (!this.isActive) return false
     const index = this.waiting.indexOf(job)
@@ -108,7 +111,7 @@ export class Isolation {
     return true
   }
 
-  /** Starts the wait at the first call. */
+  /** Returns whether the wait for handlers or brokers has timed out. The first call starts the timer. */
   private hasWaited(what: 'handlers' | 'brokers', ms: number): boolean {
     if (this.wait?.for === what) return this.wait.isOver
     this.endWait()
@@ -126,7 +129,7 @@ export class Isolation {
   }
 }
 
-/** Sorts the job with the fewest deliveries left to the end. All workers sort alike. */
+/** Sorts the job with the fewest remaining deliveries last. The order is the same on all workers. */
 function byUrgency(a: Job, b: Job): number {
   const [x, y] = a.deliveryCount % 2 === 0 ? [a.record, b.record] : [b.record, a.record]
   const byTopic = Number(x.topic > y.topic) - Number(x.topic < y.topic)

@@ -4,12 +4,11 @@ import type { ConsumedRecord, RecordHeader } from '../records/record.ts'
 import type { TopicPartition } from '../records/topic-partition.ts'
 import type { Acknowledgement } from './options.ts'
 
-/** A partition with the id of its topic, by which the requests of share groups name it. */
+/** A partition with its topic ID, which share group requests use instead of the topic name. */
 export interface SharePartition extends TopicPartition {
   readonly topicId: string
 }
 
-/** A key for maps. */
 export function sharePartitionKey(topicId: string, partition: number): string {
   return `${topicId}/${partition}`
 }
@@ -18,7 +17,7 @@ export function byKey(partitions: readonly SharePartition[]): Map<string, ShareP
   return new Map(partitions.map((one) => [sharePartitionKey(one.topicId, one.partition), one]))
 }
 
-/** What a record needs in memory besides its content. */
+/** The memory overhead of a job, in addition to its record's content. */
 const OVERHEAD_BYTES = 300
 
 /** One delivery of a record to this worker. Times are milliseconds of the client's clock. */
@@ -28,21 +27,21 @@ export class Job {
   readonly bytes: number
   /** How often the broker has delivered the record, including this time. */
   readonly deliveryCount: number
-  /** Exceeds the delivery count if the worker retries the record without releasing it. */
+  /** The attempt number. It exceeds the delivery count if the worker retries the record without releasing it. */
   attempt: number
   /** When the response with the record arrived. */
   acquiredMs = 0
-  /** The broker keeps the lock at least until then. */
+  /** The earliest time at which the broker's lock can expire. */
   lockedUntilMs = 0
-  /** The acknowledgement to send; null while the worker has the record. */
+  /** The acknowledgement to send, or null while the job is unfinished. */
   outcome: Acknowledgement['type'] | null = null
-  /** What its dead letter says, once an attempt to write that has failed. */
+  /** The failure to report in the dead letter, saved for the retry if writing the dead letter has failed. */
   failure: HandlerFailure | null = null
   /** Why the lock was lost; null while it is held. */
   loss: Error | null = null
   private losing: AbortController | null = null
 
-  /** Copies the record, because a view would keep its whole batch in memory, of which other workers have the rest. */
+  /** Copies the record, because a view would keep the whole batch in memory, including other workers' records. */
   constructor(record: ConsumedRecord, deliveryCount: number) {
     const headers = record.headers.length === 0 ? record.headers : record.headers.map(copyHeader)
     this.record = { ...record, key: copyBytes(record.key), value: copyBytes(record.value), headers }
@@ -60,7 +59,7 @@ export class Job {
     return this.losing.signal
   }
 
-  /** For messages. */
+  /** The job's position, formatted for errors and warnings. */
   get name(): string {
     const { topic, partition, offset } = this.record
     return `topic ${topic} partition ${partition} offset ${offset}`
@@ -73,8 +72,8 @@ export class Job {
 }
 
 /**
- * The context of one attempt. `signal` is an own property, so that `{ ...context }` has it. All contexts share its
- * getter, because V8 is slow to create an object with a new one.
+ * The handler context of one attempt. `signal` is an own property, so that `{ ...context }` includes it. All contexts
+ * share one getter function, because creating a getter per object is slow in V8.
  */
 export class JobContext implements HandlerContext {
   static readonly #SIGNAL: PropertyDescriptor = {

@@ -20,8 +20,8 @@ interface Held {
 }
 
 /**
- * The locks that one share session holds, and what it has yet to tell the broker about them. It has no clock and sends nothing. Each job is passed to
- * `ended` exactly once: when the broker has responded to its acknowledgement, or when its lock is lost.
+ * Tracks a share session's locks and unsent acknowledgements. It has no clock and does no I/O. Each job is passed to
+ * `ended` exactly once: when the broker responds to its acknowledgement, or when its lock is lost.
  */
 export class Locks {
   private readonly partitions = new Map<string, Held>()
@@ -35,7 +35,10 @@ export class Locks {
     return Array.from(this.partitions.values(), ({ sharePartition }) => sharePartition)
   }
 
-  /** When the first lock expires, when the last record without an outcome arrived, and whether there is something to acknowledge. */
+  /**
+   * Returns the earliest lock expiry, the arrival time of the newest unfinished job, and whether acknowledgements are
+   * pending.
+   */
   summarize(): { readonly expiresMs: number; readonly takenMs: number; readonly hasOutcomes: boolean } {
     let expiresMs = Number.POSITIVE_INFINITY
     let takenMs = Number.NEGATIVE_INFINITY
@@ -62,7 +65,7 @@ export class Locks {
     }
   }
 
-  /** Removes the outcomes, for a request. With `renews`, the request also renews all other locks. */
+  /** Removes and returns the pending acknowledgements. With `renews`, adds renewals for all other locks. */
   take({ renews }: { readonly renews: boolean }): readonly PartitionAcknowledgements[] {
     const taken: PartitionAcknowledgements[] = []
     for (const [key, { sharePartition, jobs, gaps }] of this.partitions) {
@@ -79,20 +82,23 @@ export class Locks {
     return taken
   }
 
-  /** The broker has applied the acknowledgements. */
+  /** Called when the broker has applied the acknowledgements. */
   confirmed({ finished, renewed }: PartitionAcknowledgements, lockedUntilMs: number): void {
     for (const job of renewed) job.lockedUntilMs = lockedUntilMs
     for (const job of finished) this.ended(job, null)
   }
 
-  /** The broker has refused the acknowledgements, or has not responded. */
+  /** Called when the broker has refused the acknowledgements or has not responded. */
   failed({ sharePartition, finished, renewed }: PartitionAcknowledgements, error: Error): void {
     const held = this.partitions.get(sharePartitionKey(sharePartition.topicId, sharePartition.partition))
     for (const job of renewed) if (held !== undefined && job.loss === null) this.drop(held, job, error)
     for (const job of finished) this.ended(job, error)
   }
 
-  /** Gives up the locks that may have expired. To acknowledge one would make the broker refuse the rest of its partition, too. */
+  /**
+   * Drops the locks that may have expired. Acknowledging an expired lock would make the broker refuse all
+   * acknowledgements for that partition.
+   */
   expire(nowMs: number): void {
     for (const held of this.partitions.values())
       for (const job of held.jobs.values())
@@ -120,7 +126,7 @@ function lockError(job: Job, why: string): KafkaError {
   return new KafkaError(ErrorCode.INVALID_RECORD_STATE, job.name, why)
 }
 
-/** In ascending order, as the protocol requires. */
+/** Builds the acknowledgement ranges in ascending offset order, as the protocol requires. */
 function toAckRanges(jobs: Job[], gaps: readonly OffsetRange[]): readonly OffsetRange[] {
   const ranges: OffsetRange[] = []
   for (const { record, outcome } of jobs.sort((a, b) => a.record.offset - b.record.offset)) {

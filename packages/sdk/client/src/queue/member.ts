@@ -27,10 +27,15 @@ const JOIN = 0
 const LEAVE = -1
 /** The delay after a failed heartbeat. */
 const RETRY_MS = 1_000
-/** The first partitions of a new group are assigned moments after its first heartbeat, so a member without any asks again soon. */
+/**
+ * The heartbeat delay of a member without partitions. It is short, because a new group's partitions are assigned just
+ * after its first heartbeat.
+ */
 const UNASSIGNED_MS = 50
 
-/** A worker as a member of its share group. Membership decides only where it fetches: its locks do not depend on it. */
+/**
+ * A worker's membership in its share group. It decides only which partitions are fetched, and does not affect locks.
+ */
 export class ShareMember {
   private readonly deps: MemberDeps
   private readonly wakeUp: WakeUp
@@ -41,7 +46,10 @@ export class ShareMember {
   private assignment: ShareAssignment = []
   private unassignedHeartbeats = 0
   private hasSent = false
-  /** Until the group has accepted this member, an error is probably a misconfiguration, and stops the worker. */
+  /**
+   * Whether the group has ever accepted this member. Until then, an error is probably a misconfiguration, and stops the
+   * worker.
+   */
   private hasJoined = false
   private isRefused = false
 
@@ -77,17 +85,17 @@ export class ShareMember {
     }
   }
 
-  /** Never rejects. */
+  /** Leaves the group. Never rejects. */
   async leave(): Promise<void> {
     if (this.hasSent)
       await leaveWithTimeout(this.deps.cluster, async (signal) => void (await this.sendHeartbeat(LEAVE, signal)))
   }
 
-  /** Resolves with the time until the next one. */
+  /** Sends a heartbeat, and resolves with the delay until the next one. */
   private async heartbeat(): Promise<number> {
     const { cluster, identity, signal, assign } = this.deps
     const { topics } = this
-    // A coordinator refuses a join without topics. A pattern may match one later.
+    // The coordinator refuses a join without topics, so wait until a pattern matches a topic.
     if (this.epoch === JOIN && topics.length === 0) return RETRY_MS
     const response = await this.sendHeartbeat(this.epoch, signal)
     if (response.errorCode === ErrorCode.GROUP_ID_NOT_FOUND && this.epoch === JOIN)
@@ -108,21 +116,27 @@ export class ShareMember {
     return backoff(policy, this.unassignedHeartbeats++)
   }
 
-  /** A worker that was a member before waits: its group was replaced while it was away, or its coordinator has moved to an older broker. */
+  /**
+   * Handles a refused heartbeat. A worker that has joined before keeps retrying, because its group may have been
+   * replaced in its absence, or its coordinator may have moved to an older broker.
+   */
   private refused(error: KafkaError, until: string): number {
     const { cluster, assign } = this.deps
     if (!this.hasJoined) throw error
     const problem = `${error.message}. This worker takes no records until ${until}.`
     if (!this.isRefused) cluster.world.warn('MILLRACE_GROUP_REFUSES', problem)
     this.isRefused = true
-    // The response to a join repeats the assignment.
+    // Clear the assignment. The coordinator sends it again in response to the join.
     this.epoch = JOIN
     this.assignment = []
     assign(this.topics, this.assignment)
     return RETRY_MS
   }
 
-  /** Repeats the subscription if the last response was lost: it may have carried an assignment, which the coordinator resends only then. */
+  /**
+   * Sends a heartbeat. After a lost response it repeats the subscription, because only that makes the coordinator
+   * resend the assignment.
+   */
   private sendHeartbeat(memberEpoch: number, signal: AbortSignal): Promise<ShareGroupHeartbeatResponse> {
     const { cluster, coordinators, identity } = this.deps
     const { topics } = this

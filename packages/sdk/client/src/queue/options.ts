@@ -12,7 +12,10 @@ export interface Acknowledgement extends TopicPartition {
   readonly offset: number
   /** The last `attempt` of this delivery. */
   readonly attempt: number
-  /** `accept`: it was handled, or written to `deadLetter`. `release`: it is to be delivered again. `reject`: it has failed permanently. */
+  /**
+   * `accept` if the record was handled or written to `deadLetter`, `release` if it is to be redelivered, and `reject`
+   * if it has failed permanently.
+   */
   readonly type: 'accept' | 'release' | 'reject'
   /** Null if the broker has stored the acknowledgement. Otherwise it was refused or its outcome is unknown, and the record may be delivered again. */
   readonly error: Error | null
@@ -22,14 +25,18 @@ export interface Acknowledgement extends TopicPartition {
 export interface QueueOptions<K = Uint8Array, V = Uint8Array> extends DecodingOptions<K, V> {
   /** The name of the share group. Each record goes to one of its workers. */
   readonly group: string
-  /** Names, or patterns that match whole names, except those of its dead letter topics. Topics that are created later are found within seconds. */
+  /**
+   * Topic names, or patterns that match a whole name. Patterns never match the queue's dead letter topics. Topics that
+   * are created later are found within seconds.
+   */
   readonly topics: readonly (string | RegExp)[]
   /**
-   * Where the group starts in a topic that it has never read, unless it has its own `share.auto.offset.reset`. `earliest`, the default, sets that
-   * config of the group. `latest` leaves it at the broker's default, which skips the records that were written before the first worker started.
+   * Where the group starts in a topic that it has never read. Ignored if the group already has a
+   * `share.auto.offset.reset` config. `earliest`, the default, sets that config. `latest` keeps the broker's default,
+   * which skips records written before the first worker started.
    */
   readonly from?: 'earliest' | 'latest'
-  /** No more records are taken while those that this worker holds have this size. Default 32 MiB. */
+  /** The worker stops fetching while it holds this many bytes of records. Default 32 MiB. */
   readonly prefetchBytes?: number
   /** Called once for each acknowledgement, when its outcome is known. A returned promise is not awaited, but an error stops the worker. */
   readonly onAcknowledged?: (acknowledgement: Acknowledgement) => unknown

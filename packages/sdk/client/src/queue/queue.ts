@@ -19,7 +19,9 @@ import { checkReadAccess } from './read-access.ts'
 import { ShareSessions } from './sessions.ts'
 import { Worker } from './worker.ts'
 
-/** For how long a closing worker still starts the records that it has taken, because to release them uses up a delivery. */
+/**
+ * How long a closing worker keeps starting the jobs that it has acquired, because releasing a job uses up a delivery.
+ */
 const DRAIN_MS = 1_000
 
 /**
@@ -29,7 +31,7 @@ const DRAIN_MS = 1_000
 export class Queue<K = Uint8Array, V = Uint8Array> implements AsyncDisposable {
   private readonly cluster: Cluster
   private readonly options: QueueOptions<K, V>
-  /** For heartbeats and configs. */
+  /** The connections for heartbeats and config requests. */
   private readonly pool: ConnectionPool
   private readonly ending: Shutdown
   private readonly leaving = new AbortController()
@@ -156,15 +158,15 @@ export class Queue<K = Uint8Array, V = Uint8Array> implements AsyncDisposable {
   private async join(attempts: Attempts<K, V>, { deadLetter }: QueueRunOptions): Promise<void> {
     const { config, member } = this
     const { stopped } = this.ending
-    // A worker that read its own dead letters would write each of them again, until the disks are full.
+    // Exclude the dead letter topics. A worker that read its own dead letters would loop until the disks are full.
     const isOwn = (topic: string): boolean => topic === deadLetter || topic === config.deadLetterTopic
     await member.check()
     const subscribed = new SubscribedTopics(this.cluster, await attempts.prepare(this.options.topics), isOwn)
     await subscribed.checkAccess(this.options.group, stopped)
-    // This precedes `config.start`, so that a denial names the one ACL that suffices for both.
+    // Run this before `config.start`, so that an authorization error names the one ACL that covers both calls.
     await this.earliest?.prepare(subscribed)
     await config.start()
-    // Only now is the dead letter topic of the group known, which no pattern may match.
+    // Resolve the patterns only now, because they must exclude the group's dead letter topic, which the config names.
     const topics = await subscribed.names()
     await checkReadAccess(
       { cluster: this.cluster, pool: this.pool, group: this.options.group, signal: stopped },
@@ -176,7 +178,7 @@ export class Queue<K = Uint8Array, V = Uint8Array> implements AsyncDisposable {
     await Promise.all([member.run(), config.follow(), following])
   }
 
-  /** The broker has responded to the acknowledgement of a job, or its lock is lost. */
+  /** Called when the broker has responded to a job's acknowledgement, or the job's lock is lost. */
   private ended(job: Job, error: Error | null): void {
     const isFinished = error === null && job.outcome !== 'release'
     if (!isFinished && job.deliveryCount >= this.config.deliveryLimit)
@@ -204,7 +206,7 @@ export class Queue<K = Uint8Array, V = Uint8Array> implements AsyncDisposable {
     const { worker, sessions } = this
     if (worker === null) return
     worker.drain()
-    // Locks do not depend on membership, so the partitions can go to other workers while the handlers end.
+    // Leave the group first, so that the partitions are reassigned while the handlers finish. The locks stay valid.
     this.leaving.abort()
     const left = this.member.leave()
     const draining = this.cluster.world.after(DRAIN_MS, () => worker.endDrain()).unref()

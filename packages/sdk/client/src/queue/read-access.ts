@@ -9,9 +9,10 @@ import { principal } from '../security/principal.ts'
 import type { ConfigDeps } from './group-config.ts'
 
 /**
- * Rejects if a leader of these topics would deny a fetch. A worker that learned that from the fetch would have taken jobs from the other leaders by then, so
- * each of its restarts would use up one of their deliveries. The leaders are asked, because one that is behind with its metadata has other ACLs than the rest.
- * Those that do not respond promptly are passed over.
+ * Rejects if any leader of these topics would deny a fetch. Without this check, the worker would acquire jobs from the
+ * other leaders before it failed, and use up a delivery of those jobs at each restart.
+ *
+ * Each leader is queried, because a broker with stale metadata can have different ACLs. Slow leaders are skipped.
  */
 export async function checkReadAccess(deps: ConfigDeps, topics: readonly string[]): Promise<void> {
   const { cluster, pool, group, signal } = deps
@@ -51,7 +52,7 @@ async function findUnreadable(call: AdminCall, broker: number, names: ReadonlySe
     includeTopicAuthorizedOperations: true,
   })
   return topics.flatMap(({ name, errorCode, topicAuthorizedOperations }) => {
-    // The request itself needs `describe`, so a list without it is from a broker that does not report operations.
+    // This request itself needs `describe`. If the list lacks it, the broker does not report authorized operations.
     const operations = decodeOperations(topicAuthorizedOperations) ?? []
     const isDenied =
       errorCode === DENIAL_CODES.topic || (operations.includes('describe') && !operations.includes('read'))

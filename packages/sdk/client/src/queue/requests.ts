@@ -59,14 +59,14 @@ export function indexPartitions<P extends { readonly partitionIndex: number }>(
   )
 }
 
-/** The error of a partition in a response. It is an error, too, if the broker omitted the partition. */
+/** Returns a partition's error from a response, or null. A partition that is missing from the response is an error. */
 export function partitionError(
   { topic, partition }: SharePartition,
   result: ErrorFields | undefined,
 ): KafkaError | null {
   if (result?.errorCode === ErrorCode.NONE) return null
   const error = responseError(result, `topic ${topic} partition ${partition}`)
-  // Requests of share groups have only the ids of topics.
+  // Add the topic's name to the error, because share group requests carry only topic IDs.
   const isTopicDenied = error instanceof AuthorizationError && error.code === ErrorCode.TOPIC_AUTHORIZATION_FAILED
   return isTopicDenied ? error.with({ resourceNames: [topic] }) : error
 }

@@ -31,15 +31,15 @@ export interface SessionDeps {
   readonly cluster: Cluster
   readonly identity: { readonly groupId: string; readonly memberId: string }
   readonly config: { readonly mayRenew: boolean; refresh(maxAgeMs: number): Promise<void> }
-  /** Null with `from: 'latest'`. */
+  /** Enforces `from: 'earliest'`. Null with `from: 'latest'`. */
   readonly earliest: EarliestStart | null
   /** Receives the jobs that were acquired. */
   readonly acquired: (jobs: readonly Job[]) => void
   /** See `Locks`. */
   readonly ended: (job: Job, error: Error | null) => void
-  /** The session may have something to send. */
+  /** Called when the session may have something to send. */
   readonly changed: () => void
-  /** The leaders of this topic may have changed. */
+  /** Called when the leaders of a topic may have changed. */
   readonly refreshTopic: (topic: string) => void
   readonly fail: (error: unknown) => void
 }
@@ -47,21 +47,22 @@ export interface SessionDeps {
 /** Special session epochs. */
 const OPEN = 0
 const CLOSE = -1
-/** The bounds of the time for which a broker may hold a fetch. */
+/** The lower and upper bounds of a fetch's `maxWaitMs`. */
 const MIN_WAIT_MS = 20
 const MAX_WAIT_MS = 500
-/** Locks are renewed when this share of their duration is left. */
+/** Locks are renewed when this fraction of their duration is left. */
 const RENEW_AT = 2 / 3
-/** A renewal whose outcome is unknown is repeated after this share of the lock duration. */
+/** A renewal with an unknown outcome is repeated after this fraction of the lock duration. */
 const RENEW_AGAIN = 1 / 20
-/** So many fetches in a row take about a quarter of a minute to fail. */
+/** The number of consecutive failed fetches that triggers a warning, which takes about 15 s. */
 const WARN_AT_FAILURES = 20
-/** Brokers and load balancers close idle connections, so a session with locks is never silent for longer. */
+/** The longest gap between requests while locks are held, because brokers and load balancers close idle connections. */
 const SILENCE_MS = 60_000
 
 /**
- * The share session with one broker. It has one request in flight, because each carries the next epoch. The broker releases the records of a
- * session when its connection closes, so the session and its locks end with the connection, and any error of a whole request closes that.
+ * The share session with one broker. Only one request is in flight at a time, because each carries the next epoch. The
+ * session and its locks end when the connection closes, because the broker then releases the records. Any request-level
+ * error closes the connection.
  */
 export class ShareSession {
   readonly locks: Locks
@@ -71,7 +72,10 @@ export class ShareSession {
   private readonly pool: ConnectionPool
   private connection: Connection | null = null
   private epoch = OPEN
-  /** The assigned partitions that this broker leads, by `sharePartitionKey`. The last to deliver jobs is at the end. */
+  /**
+   * The assigned partitions that this broker leads, by `sharePartitionKey`. A partition moves to the end when it
+   * delivers jobs.
+   */
   private wanted = new Map<string, SharePartition>()
   /** The partitions that the broker has in the session. */
   private joined: ReadonlyMap<string, SharePartition> = new Map()
@@ -80,7 +84,7 @@ export class ShareSession {
   private isBusy = false
   private isClosed = false
   private failures = 0
-  /** No fetch is sent before this time. Acknowledgements are. */
+  /** The end of the fetch backoff. Acknowledgements are still sent during the backoff. */
   private notBeforeMs = 0
   private renewNotBeforeMs = 0
 
@@ -91,12 +95,12 @@ export class ShareSession {
     this.locks = new Locks(deps.ended)
   }
 
-  /** Whether it holds no locks and awaits no response. */
+  /** Whether the session holds no locks and awaits no response. */
   get isIdle(): boolean {
     return !this.isBusy && this.locks.summarize().expiresMs === Number.POSITIVE_INFINITY
   }
 
-  /** Whether it awaits no response, and has no outcome to send. */
+  /** Whether the session awaits no response and has no acknowledgement to send. */
   get isSettled(): boolean {
     return !this.isBusy && !this.locks.summarize().hasOutcomes
   }
@@ -107,7 +111,7 @@ export class ShareSession {
     this.supply.topics = new Set(partitions.map(({ topic }) => topic))
   }
 
-  /** Sends the request that is due, if there is one. Returns the time at which something is due without another change. */
+  /** Sends the request that is due, if any. Returns the time at which to call `step` again if nothing changes. */
   step(demand: BrokerDemand | null, nowMs: number): number {
     this.locks.expire(nowMs)
     const { expiresMs, takenMs, hasOutcomes } = this.locks.summarize()
@@ -117,7 +121,8 @@ export class ShareSession {
     const renewMs = Math.min(Math.max(dueMs, this.renewNotBeforeMs), expiresMs)
     const keepAliveMs = hasLocks ? this.lastSentMs + SILENCE_MS : Number.POSITIVE_INFINITY
     const isWanted = demand !== null
-    // An outcome cannot be sent while the broker holds a fetch. A job that has run for long is unlikely to end in the next few milliseconds.
+    // A long poll delays acknowledgements, so the wait grows with the age of the newest job. A job that has already run
+    // for long is unlikely to finish in the next few milliseconds.
     const waitMs = Math.ceil(Math.min(Math.max(MIN_WAIT_MS, (nowMs - takenMs) / 2), MAX_WAIT_MS, this.lockMs / 6))
     if (renewMs <= nowMs) void this.acknowledge(this.locks.take({ renews: true }))
     else if (isWanted && this.notBeforeMs <= nowMs)
@@ -140,7 +145,7 @@ export class ShareSession {
     this.pool.close()
   }
 
-  /** Acknowledgements travel with the fetch, unless their partition is no longer assigned here. */
+  /** Piggybacks acknowledgements on a fetch, unless their partition is no longer assigned to this session. */
   private fetchOrAcknowledge(demand: BrokerDemand, waitMs: number): void {
     const sent = this.locks.take({ renews: false })
     const fits = sent.every(({ sharePartition }) =>
@@ -156,7 +161,7 @@ export class ShareSession {
       send: async (connection) => {
         const confirming = earliest?.beforeFetch(this.leader, connection, wanted.values())
         if (confirming) await confirming
-        // A partition joins the session by its acknowledgements, unless the same request forgets it.
+        // Acknowledging a partition adds it to the session, unless the same request lists it as forgotten.
         const named = byKey([...this.joined.values(), ...sent.map(({ sharePartition }) => sharePartition)])
         const forgotten = [...named].flatMap(([key, sharePartition]) => (wanted.has(key) ? [] : [sharePartition]))
         const request = {
@@ -186,7 +191,8 @@ export class ShareSession {
     return this.exchange(sent, 0, {
       send: async (connection) => {
         const response = await connection.send(ACKNOWLEDGE, request)
-        // A renewal that the group no longer allows has the same error as a lost lock.
+        // The broker returns the same error for a lost lock and for disabled renewals, so reread the config to tell
+        // which.
         const isRefused = response.responses.some(({ partitions }) =>
           partitions.some(({ errorCode }) => errorCode === ErrorCode.INVALID_RECORD_STATE),
         )
@@ -238,7 +244,7 @@ export class ShareSession {
       if (this.connection === null) this.use(connection)
       else if (this.connection !== connection)
         this.connection.close(new ConnectionError(`broker ${this.leader} has moved to another address`))
-      // An earlier connection fails the request with its own error.
+      // Use the session's original connection. If that is closed, the request fails with the reason for the close.
       return send(this.connection ?? connection)
     })
     checkResponse(response, `group ${identity.groupId} at broker ${this.leader}`)
@@ -276,12 +282,15 @@ export class ShareSession {
     }
   }
 
-  /** Whether the broker applied nothing because renewal was switched off. The locks last as before, and the outcomes can be sent again. */
+  /**
+   * Whether the broker refused the acknowledgements because renewals were disabled. The locks are unaffected, and the
+   * other acknowledgements can be resent.
+   */
   private isForbidden({ renewed }: PartitionAcknowledgements, { code }: KafkaError): boolean {
     return code === ErrorCode.INVALID_RECORD_STATE && renewed.length > 0 && !this.deps.config.mayRenew && !this.isClosed
   }
 
-  /** Returns the number of acquired offsets, which includes those without a record. */
+  /** Passes a response's jobs to the worker. Returns the number of acquired offsets, including gaps. */
   private takeRecords(results: ReadonlyMap<string, PartitionData>, sentMs: number): number {
     let failure: KafkaError | null = null
     let offsets = 0
@@ -297,7 +306,8 @@ export class ShareSession {
         for (const { firstOffset, lastOffset } of data.acquiredRecords) offsets += lastOffset - firstOffset + 1
       }
     } finally {
-      // Together, so that none starts ahead of a suspect. Also before a corrupt batch, because each lock needs an outcome.
+      // Pass all jobs on at once, so that none starts ahead of a suspect (see `Isolation`). Do so even if a later batch
+      // was corrupt, because every lock needs an acknowledgement.
       if (jobs.length > 0) this.deps.acquired(jobs)
     }
     if (failure !== null && offsets === 0) this.backOff(failure)
@@ -318,7 +328,8 @@ export class ShareSession {
     options.tracing?.received({ ...sharePartition, group: this.deps.identity.groupId }, acquired.jobs.length)
     this.locks.add(sharePartition, acquired)
     this.supply.delivered(sharePartition.topic)
-    // The broker's own rotation starts anew when a topic rejoins the session.
+    // Move the partition to the back for fairness. The broker's own rotation restarts whenever a topic rejoins the
+    // session.
     const key = sharePartitionKey(sharePartition.topicId, sharePartition.partition)
     if (this.wanted.delete(key)) this.wanted.set(key, sharePartition)
     return acquired.jobs
@@ -340,7 +351,7 @@ export class ShareSession {
     for (const one of sent) this.locks.failed(one, error)
     this.reset(error)
     if (this.isClosed) return
-    // In a rolling upgrade or downgrade, the other leaders can be used meanwhile.
+    // An unsupported API is not fatal, because other leaders remain usable during a rolling upgrade or downgrade.
     if (!mayContinue(error) && !isUnsupported(error)) {
       fail(error)
       return
@@ -371,14 +382,14 @@ export class ShareSession {
 }
 
 /**
- * Whether the error means that this broker no longer has the partition, nor its locks. A share coordinator that moves takes no locks along, and a read can
- * fail merely because the broker is out of file descriptors.
+ * Whether an error means that this broker has lost the partition and its locks. Coordinator errors do not, because
+ * locks stay with the leader. Nor do storage errors, which may only mean that the broker ran out of file descriptors.
  */
 function isMoved(code: number): boolean {
   return reactionTo(code) === 'look up' && !COORDINATOR_ERRORS.has(code) && code !== ErrorCode.KAFKA_STORAGE_ERROR
 }
 
-/** Whether the locks of a renewal with this error still last as long as they did before it. */
+/** Whether locks keep their previous expiry after a renewal fails with this error. */
 function keepsLocks(error: KafkaError): boolean {
   return mayContinue(error) && !isMoved(error.code)
 }

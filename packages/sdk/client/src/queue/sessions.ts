@@ -9,7 +9,7 @@ import { type SessionDeps, ShareSession } from './session.ts'
 export type ShareAssignment = readonly { readonly topicId: string; readonly partitions: readonly number[] }[]
 
 interface SessionsDeps extends Omit<SessionDeps, 'changed' | 'refreshTopic'> {
-  /** How much the worker wants to take now; null for nothing. */
+  /** Returns how many jobs the worker wants now, or null for none. */
   readonly demand: (roundTripMs: number) => WorkerDemand | null
   /** Called after each round of requests. */
   readonly stepped: () => void
@@ -18,7 +18,7 @@ interface SessionsDeps extends Omit<SessionDeps, 'changed' | 'refreshTopic'> {
 /** The interval of metadata requests while an assigned partition has no known leader. */
 const REFRESH_DELAY_MS = 250
 
-/** A worker's sessions, one with each leader of its partitions. What changes in one turn of the event loop is sent together. */
+/** A worker's share sessions, one per partition leader. All changes of one event loop turn are sent together. */
 export class ShareSessions {
   private readonly deps: SessionsDeps
   private readonly sessions = new Map<number, ShareSession>()
@@ -47,7 +47,9 @@ export class ShareSessions {
     return [...this.sessions.values()].every(({ isSettled }) => isSettled)
   }
 
-  /** Records of partitions that are no longer assigned keep their locks, and are still acknowledged. */
+  /**
+   * Applies an assignment. Jobs of partitions that are no longer assigned keep their locks and are still acknowledged.
+   */
   assign(topics: readonly string[], assignment: ShareAssignment): void {
     const { cluster } = this.deps
     this.topics = topics
@@ -71,7 +73,7 @@ export class ShareSessions {
     await Promise.all(Array.from(this.sessions.values(), (session) => session.end()))
   }
 
-  /** Closes the connections, and with them the locks that are left. */
+  /** Closes the connections, which releases the remaining locks. */
   close(): void {
     this.isClosed = true
     for (const timer of [this.turn, this.timer, this.refreshTimer]) timer?.cancel()

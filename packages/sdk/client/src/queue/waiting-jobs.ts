@@ -56,7 +56,7 @@ export class WaitingJobs {
     return this.turns.next(({ queue }) => queue.values().next().value ?? null)
   }
 
-  /** Counts an attempt against its topic. The result must be called when the attempt ends. */
+  /** Charges an attempt to its topic. Call the returned function when the attempt ends. */
   start(job: Job): (durationMs: number) => void {
     const account = this.turns.start(this.topicOf(job))
     return (durationMs) => this.turns.end(account, durationMs)
@@ -76,7 +76,7 @@ export class WaitingJobs {
     }
     return (topic) => {
       const demand = demands.get(topic) ?? UNKNOWN_TOPIC
-      // Prefetched jobs may never leave a slot free, so every other topic needs a waiting job to get its turn.
+      // Prefetched jobs may keep all slots busy, so each topic needs at least one waiting job in order to get its turn.
       const needsTurn = isPrefetching && (this.topics.get(topic)?.queue.isEmpty ?? true)
       return needsTurn || freeSlots + demand.extra > 0 ? demand : null
     }

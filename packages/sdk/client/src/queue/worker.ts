@@ -9,11 +9,14 @@ import { WaitingJobs } from './waiting-jobs.ts'
 interface WorkerDeps extends IsolationDeps {
   readonly concurrency: number
   readonly prefetchBytes: number
-  /** Rejects if the worker cannot continue. */
+  /** Makes one attempt to handle a job. Rejects if the worker cannot continue. */
   readonly attempt: (job: Job) => Promise<Verdict>
-  /** Whether only the record's dead letter is left to write. That waits for no slot, because a release could drop the record. */
+  /**
+   * Whether the job only needs its dead letter written. Such a job does not wait for a slot, because being released
+   * while it waits could drop the record.
+   */
   readonly isDeadLetter: (job: Job) => boolean
-  /** Whether the record has enough deliveries left. */
+  /** Whether the record has enough deliveries left to be released. */
   readonly mayRelease: (job: Job) => boolean
   /** Whether a record that has failed is released for its next attempt. */
   readonly retriesElsewhere: (job: Job) => boolean
@@ -21,18 +24,21 @@ interface WorkerDeps extends IsolationDeps {
   readonly refresh: () => Promise<void>
   /** Gives up the locks that may have expired. */
   readonly expire: (nowMs: number) => void
-  /** A job has its outcome. */
+  /** Called when a job is ready to be acknowledged. */
   readonly finished: (job: Job) => void
-  /** The demand may have changed. */
+  /** Called when the worker's demand for jobs may have changed. */
   readonly changed: () => void
   readonly fail: (error: unknown) => void
 }
 
-/** If jobs turn slow, the records that were taken ahead go back to the other workers after this time. */
+/** If handlers slow down, prefetched jobs are released to other workers after waiting this long. */
 const BACKLOG_MS = 10_000
-/** As many records may wait merely because several brokers responded at once. */
+/**
+ * How many waiting jobs are exempt from `BACKLOG_MS`. So few can pile up just because several brokers responded at
+ * once.
+ */
 const KEPT = 8
-/** Those go back after this time, because the handlers before them may never return. */
+/** Even the `KEPT` jobs are released after this long, because the handlers ahead of them may never return. */
 const KEPT_MS = 300_000
 /** Jobs are started for this long before yielding to the event loop, for heartbeats and renewals. */
 const SLICE_MS = 20
@@ -41,7 +47,7 @@ const SLICE_MS = 20
 export class Worker {
   private readonly deps: WorkerDeps
   private readonly isolation: Isolation
-  /** For a slot. Suspects wait in `isolation` instead. */
+  /** The jobs that wait for a handler slot. Suspects wait in `isolation` instead. */
   private readonly waiting: WaitingJobs
   private readonly delayed = new Map<Job, ClientTimer>()
   private running = 0
@@ -65,7 +71,7 @@ export class Worker {
     return this.running === 0 && this.waiting.size === 0 && this.delayed.size === 0 && !this.isolation.isActive
   }
 
-  /** How much to take now; null for nothing. */
+  /** Returns how many jobs to fetch now, or null for none. */
   demand(roundTripMs: number): WorkerDemand | null {
     const { world, concurrency, prefetchBytes } = this.deps
     const nowMs = world.now()
@@ -89,7 +95,7 @@ export class Worker {
     this.dispatch()
   }
 
-  /** Forgets a job whose lock is lost. One that is running keeps its slot until its handler returns. */
+  /** Removes a job whose lock is lost. A running job keeps its slot until its handler returns. */
   lost(job: Job): void {
     this.delayed.get(job)?.cancel()
     if (this.waiting.delete(job) || this.delayed.delete(job) || this.isolation.remove(job)) this.bytes -= job.bytes
@@ -105,7 +111,10 @@ export class Worker {
     }
   }
 
-  /** Fills the free slots with the suspects that still wait, because a release costs them as much as a crash. Then halts. */
+  /**
+   * Starts waiting suspects in the free slots, then halts. Releasing a suspect would use up a delivery, just as a crash
+   * does.
+   */
   endDrain(): void {
     const { world, concurrency, expire } = this.deps
     expire(world.now())
@@ -115,7 +124,7 @@ export class Worker {
     this.halt()
   }
 
-  /** Also releases the records that have not started. */
+  /** Stops starting jobs, and releases the jobs that have not started. */
   halt(): void {
     this.state = 'halted'
     this.backlogCheck.cancel()
@@ -133,7 +142,7 @@ export class Worker {
       const nowMs = world.now()
       if (!this.isInSlice(nowMs)) return
       const job = this.waiting.next() as Job
-      // The process was paused, and another worker may have the record.
+      // The lock can have expired during a process pause, in which case another worker may have the record.
       if (job.lockedUntilMs <= nowMs) expire(nowMs)
       if (this.waiting.delete(job)) void this.run(job, nowMs)
     }
@@ -180,7 +189,10 @@ export class Worker {
     changed()
   }
 
-  /** Decides about a release only when it is due, because the broker drops the record if its delivery limit was lowered meanwhile. */
+  /**
+   * Delays a job's next attempt. Whether to release the job is decided only after the delay, because the delivery limit
+   * may be lowered meanwhile, and a release would then drop the record.
+   */
   private delay(job: Job, { delayMs, next }: Exclude<Verdict, string>): void {
     const { world, refresh, retriesElsewhere } = this.deps
     const due = async (): Promise<void> => {
@@ -198,7 +210,9 @@ export class Worker {
     )
   }
 
-  /** A release uses up a delivery, so only records at their first one are released. */
+  /**
+   * Releases jobs that have waited too long. A release uses up a delivery, so this applies only to first deliveries.
+   */
   private releaseBacklog(): void {
     const { world, concurrency, mayRelease } = this.deps
     const nowMs = world.now()

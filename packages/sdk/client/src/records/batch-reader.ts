@@ -38,7 +38,7 @@ const CORRUPT_LOG_FIX =
 
 /** The maximum size of a decompressed batch. */
 const MAX_INFLATED_BYTES = 256 * 1024 * 1024
-/** The class with which Node derives one buffer from another. It skips the argument checks of `Buffer.from`. */
+/** Node's internal constructor for `Buffer` views, which skips the argument checks of `Buffer.from`. */
 const BufferView = Reflect.get(Buffer, Symbol.species) as new (
   memory: ArrayBufferLike,
   at: number,
@@ -51,9 +51,9 @@ export interface FetchedExtent {
   readonly bytes: number
   /** The offset after the last complete batch; -1 if there is none. */
   readonly next: number
-  /** The leader epoch of that batch. */
+  /** The leader epoch of the last complete batch. */
   readonly epoch: number
-  /** The bytes after them are not a batch in message format v2. */
+  /** Whether the bytes after the complete batches are not in message format v2. */
   readonly malformed: boolean
 }
 
@@ -74,7 +74,7 @@ export function measureBatches(records: Uint8Array): FetchedExtent {
 export class BatchReader {
   /** The leader epoch of the last batch that was read. */
   epoch = -1
-  /** The size of its records, after decompression. */
+  /** The decompressed size of the records of the last batch that was read. */
   recordBytes = 0
   private readonly bytes: Uint8Array
   private readonly range: ReadRange
@@ -110,14 +110,17 @@ export class BatchReader {
     return this.done ? 0 : batchBytes(this.bytes, this.at)
   }
 
-  /** The records of the next batch that belong to the range; empty if there are none, and at the end. Throws `ProtocolError` for a corrupt batch. */
+  /**
+   * Returns the next batch's records within the range. The result is empty if it has none or no batch is left. Throws
+   * `ProtocolError` for a corrupt batch.
+   */
   read(): ConsumedRecord[] {
     if (this.done) return []
     const batch = this.bytes.subarray(this.at, this.at + batchBytes(this.bytes, this.at))
     const records: ConsumedRecord[] = []
     try {
       if (!crcMatches(batch, 0)) throw new Error('wrong checksum')
-      // Brokers of an earlier version serve such batches as they are.
+      // Repair compacted batches here, because older brokers serve them unrepaired.
       repairCompacted(batch, 0)
       if (isControl(batch, 0)) this.filter.marker(batch)
       else if (!this.filter.drops(batch)) this.readRecords(batch, records)
@@ -178,7 +181,9 @@ class BufferRecordReader extends RecordReader {
   }
 }
 
-/** Skips the batches of aborted transactions: those of a producer from the transaction's first offset to its abort marker. */
+/**
+ * Skips aborted transactions by dropping a producer's batches from the transaction's first offset to its abort marker.
+ */
 class AbortedFilter {
   private readonly pending: { readonly producerId: number; readonly firstOffset: number }[]
   private readonly dropping = new Set<number>()
@@ -192,15 +197,19 @@ class AbortedFilter {
     return isTransactional(batch, 0) && this.dropping.has(producerId(batch, 0))
   }
 
-  /** Reading may start at a marker, after the records of its transaction. The marker still ends that transaction, and not the next one. */
+  /**
+   * Handles a transaction marker. If reading starts at a marker, it must still be matched to its own transaction rather
+   * than the producer's next one.
+   */
   marker(batch: Uint8Array): void {
     this.reach(batch)
-    // Compaction may have left only the header. The first marker after the records of an aborted transaction is the one that aborts it.
+    // Compaction may have emptied the marker batch. The first marker after an aborted transaction's records must be its
+    // abort marker.
     if (recordCount(batch, 0) === 0 || readControl(batch, 0).type === 'abort')
       this.dropping.delete(producerId(batch, 0))
   }
 
-  /** Drops the records of transactions that began before the end of this batch. */
+  /** Starts filtering the aborted transactions that begin before the end of this batch. */
   private reach(batch: Uint8Array): void {
     const end = nextOffset(batch, 0)
     while (this.pending[0] !== undefined && this.pending[0].firstOffset < end)
@@ -208,7 +217,10 @@ class AbortedFilter {
   }
 }
 
-/** A bundled application may lack a codec's package, which does not mean that the batch is corrupt. */
+/**
+ * Builds the error for an unreadable batch. A codec package missing from a bundled application is not reported as
+ * corruption.
+ */
 function unreadable(batch: string, { message, cause }: Error): ProtocolError {
   const missing = cause as NodeJS.ErrnoException | undefined
   return missing?.code === 'MODULE_NOT_FOUND'

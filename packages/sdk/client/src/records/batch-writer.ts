@@ -21,7 +21,10 @@ export interface RecordContent {
 }
 
 const NO_HEADERS: readonly (readonly [string, Data | null])[] = []
-/** The maximum size of length, attributes, timestamp delta, offset delta, key length, value length and header count. */
+/**
+ * The maximum framing of a record: length, attributes, timestamp delta, offset delta, key length, value length and
+ * header count.
+ */
 const MAX_FRAMING_BYTES = 5 + 1 + 10 + 5 + 5 + 5 + 5
 const MAX_HEADER_FRAMING_BYTES = 10
 
@@ -49,7 +52,6 @@ export class RecordBuffer {
     return this.at
   }
 
-  /** Appends a record. */
   append(record: RecordContent, timestamp: number): void {
     const { key = null, value } = record
     if (this.records === 0) {

@@ -12,8 +12,8 @@ const { optional } = argument
 /** How a consumer decodes its records. */
 export interface DecodingOptions<K, V> extends RecordFormats<K, V> {
   /**
-   * Called with a record that `key` or `value` cannot decode, as bytes; it is treated as handled once the promise resolves. Without it such a record
-   * stops the consumer.
+   * Called with the raw record if the `key` or `value` format cannot decode it. The record counts as handled once the
+   * returned promise resolves. Without this callback, such a record stops the consumer.
    */
   readonly onUndecodable?: (record: ConsumedRecord, error: DecodingError) => unknown
 }
@@ -23,22 +23,22 @@ export const DECODING = { key: optional(DECODER), value: optional(DECODER), onUn
 type Decoded<K, V> = readonly ConsumedRecord<K, V>[]
 type Part = 'key' | 'value'
 
-/** A part of a record whose format is loading something. */
+/** A key or value whose format is loading data, such as a schema. */
 interface Loading {
   readonly record: ConsumedRecord
   readonly part: Part
   readonly done: Promise<void>
 }
 
-/** Formats that have received a response, in any consumer. */
+/** The formats that have ever had a response from their source, such as a schema registry. Shared by all consumers. */
 const RESPONDED = new WeakSet<object>()
 
-/** Decodes the records of one consumer, and first loads what its formats lack. */
+/** Decodes a consumer's records, after loading any schemas or other data that its formats need. */
 export class RecordDecoder<K, V> {
   private readonly options: DecodingOptions<K, V>
   private readonly retryPolicy: RetryPolicy
   private readonly isPlain: boolean
-  /** The parts whose formats may have to load something. */
+  /** The record parts (key, value) whose formats may have to load data first. */
   private readonly loadingParts: readonly Part[]
   /** Records that a format rejected before it decoded them. */
   private readonly refused = new WeakMap<ConsumedRecord, { readonly part: Part; readonly cause: unknown }>()
@@ -63,7 +63,10 @@ export class RecordDecoder<K, V> {
     return first.done === true ? undefined : this.load(first.value, missing, timeoutMs)
   }
 
-  /** `prepared` is the record that `prepare` got, if `record` is the original that was read from it. */
+  /**
+   * Decodes a record. If `record` was unwrapped from a retry record, `prepared` is the wrapper that was passed to
+   * `prepare`.
+   */
   decode(record: ConsumedRecord, prepared = record): ConsumedRecord<K, V> | DecodingError {
     if (this.isPlain) return record as ConsumedRecord<K, V>
     const { key, value } = this.options
@@ -76,7 +79,7 @@ export class RecordDecoder<K, V> {
     }
   }
 
-  /** The records before the first one that cannot be decoded, or its error if it is the very first. */
+  /** Decodes records up to the first undecodable one. Returns the error if the very first record is undecodable. */
   decodePrefix(records: readonly ConsumedRecord[]): Decoded<K, V> | DecodingError {
     if (this.isPlain) return records as Decoded<K, V>
     const prefix: ConsumedRecord<K, V>[] = []
@@ -88,7 +91,7 @@ export class RecordDecoder<K, V> {
     return prefix
   }
 
-  /** Resolves when the application has handled the record as bytes. Rejects if there is no `onUndecodable`. */
+  /** Passes an undecodable record to `onUndecodable`. Rejects if there is no such callback. */
   async undecodable(error: DecodingError): Promise<void> {
     const { onUndecodable } = this.options
     if (onUndecodable === undefined) throw error
@@ -115,7 +118,7 @@ export class RecordDecoder<K, V> {
     }
   }
 
-  /** Sequentially, because most records need the same schema. */
+  /** Loads the missing data sequentially, because most records need the same schema. */
   private async load(first: Loading, others: Iterable<Loading>, timeoutMs: number): Promise<void> {
     const options = { ...this.retryPolicy, timeoutMs }
     await this.awaitLoad(first, options)

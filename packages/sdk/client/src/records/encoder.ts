@@ -27,7 +27,7 @@ export class EncodingError extends Error {
 
 /** A record whose key and value are bytes, with the original record. */
 class EncodedRecord<K, V> implements ProducerRecord {
-  /** The record of the application, or a snapshot of it if this one has to wait. */
+  /** The application's record, or a snapshot of it if the encoded record has to wait. */
   original: ProducerRecord<K, V> | Snapshot<ProducerRecord<K, V>>
   readonly topic: string
   readonly key: Data | null
@@ -60,8 +60,8 @@ export function originalRecord<K, V>(record: ProducerRecord): ProducerRecord<K, 
 }
 
 /**
- * A copy for an encoded record that has to wait: the application may change what it has passed to `send`. Only a custom
- * partitioner reads the original record again.
+ * Copies an encoded record that has to wait, because the application may mutate what it passed to `send`. The original
+ * record is needed again only by a custom partitioner.
  */
 export function ownRecord(
   record: ProducerRecord,
@@ -78,7 +78,7 @@ function copyData(data: Data | null): Data | null {
   return data instanceof Uint8Array ? Buffer.from(data) : data
 }
 
-/** The approximate encoded size of a value. It calls no getter, and counts each object once, so that cycles end. */
+/** Estimates the encoded size of a value. It calls no getters and visits each object once, so cycles are safe. */
 export function approximateBytes(value: unknown): number {
   if (isData(value)) return value.length
   let bytes = 8
@@ -155,7 +155,7 @@ function without(headers: ProducerHeaders | undefined, names: readonly string[])
     : Object.fromEntries(kept)
 }
 
-/** Rejects with `EncodingError`. */
+/** Lets a format load what it needs to encode a key or value. Rejects with `EncodingError`. */
 function prepare<T>(
   record: ProducerRecord<unknown, unknown>,
   part: 'key' | 'value',

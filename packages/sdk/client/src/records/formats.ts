@@ -5,15 +5,19 @@ import type { ConsumedRecord, RecordHeader } from './record.ts'
 export interface FormatContext {
   readonly topic: string
   readonly part: 'key' | 'value'
-  /** The headers of a record that is decoded, if it has any. One of them may identify its schema. */
+  /** The headers of the record being decoded, if any. A header may identify the record's schema. */
   readonly headers?: readonly RecordHeader[]
 }
 
 /**
- * Serializes and deserializes a key or a value. Null stays null: it is a tombstone, or no key. A format that has to load something
- * first, such as a schema, has `prepareEncode` and `prepareDecode`: they return a promise to wait for, or undefined when nothing is missing. A
- * consumer retries a `prepareDecode` that rejects, unless the error's `retriable` is false: then the record cannot be decoded. The partition waits meanwhile,
- * and others continue. What was loaded must be cached, because the record is then prepared again.
+ * Serializes and deserializes a key or a value. Null (a tombstone or a missing key) is passed through unchanged.
+ *
+ * A format that must first load something, such as a schema, implements `prepareEncode` and `prepareDecode`. They
+ * return a promise, or undefined if nothing is missing. They must cache what they load, because the record is prepared
+ * again afterwards.
+ *
+ * If `prepareDecode` rejects, the consumer retries it while other partitions continue. If the error's `retriable` is
+ * false, the record is undecodable instead.
  */
 export interface Format<T> {
   /** Returns the bytes of a key or value. If it throws, the send fails with `EncodingError`. */
@@ -24,13 +28,16 @@ export interface Format<T> {
   prepareEncode?(value: T, context: FormatContext): Promise<void> | undefined
   /** Loads what `decode` needs for these bytes, such as a schema. Returns undefined if nothing is missing. */
   prepareDecode?(bytes: Uint8Array, context: FormatContext): Promise<void> | undefined
-  /** The headers in which other producers describe the bytes of a key or value. They would be wrong for new bytes, so a producer with this format drops them. */
+  /**
+   * The names of the headers in which other producers describe an encoded key or value. A producer with this format
+   * drops these headers, because they would not match the newly encoded bytes.
+   */
   readonly describedBy?: { readonly key: string; readonly value: string }
-  /** The schema to which `decode` resolves all records. Streams uses it for values that it has stored. */
+  /** The schema to which `decode` resolves all records. Stream applications use it to upgrade stored values. */
   readonly readerSchema?: ReaderSchema | undefined
 }
 
-/** Lets a program that stores decoded values follow a change of the schema. */
+/** Lets an application upgrade the decoded values that it has stored after a schema change. */
 export interface ReaderSchema {
   /** A short string that changes whenever `decode` may return another value for the same bytes. */
   readonly id: string
@@ -50,7 +57,7 @@ export const DECODER: argument.Validator = {
   fits: (value) => typeof (value as Partial<Format<unknown>> | null)?.decode === 'function',
 }
 
-/** A format that is the same in all topics. */
+/** A format whose encoding does not depend on the topic. */
 export interface PlainFormat<T> extends Format<T> {
   /** Returns the bytes of a key or value. */
   encode(value: T): Uint8Array

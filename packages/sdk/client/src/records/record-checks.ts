@@ -5,17 +5,20 @@ import { isData, type ProducerHeaders, type ProducerRecord, type RecordHeader } 
 
 const { listOf, objectOf, optional, orNull, text, recordOf } = argument
 
-/** Larger than the default request size limit. A broker closes the connection on such a request. */
+/**
+ * The size limit of a record. A larger record would exceed a broker's default request limit, and the broker would close
+ * the connection.
+ */
 const MAX_RECORD_BYTES = 100 * 1024 * 1024
 
-/** A fast check for every record. `recordKind` checks the same, and describes what is wrong. */
+/** The fast type check that runs for every record. `recordKind` applies the same rules, but explains a failure. */
 function isRecord(record: ProducerRecord): boolean {
   if (!isRecordOfAnyType(record)) return false
   const { key = null, value } = record
   return (key === null || isData(key)) && (value === null || isData(value))
 }
 
-/** The same for a record whose key and value are checked by formats. */
+/** Like `isRecord`, but leaves the key and value to be checked by their formats. */
 function isRecordOfAnyType(record: ProducerRecord<unknown, unknown>): boolean {
   if (typeof record !== 'object' || record === null) return false
   const { topic, value, headers } = record
@@ -64,7 +67,10 @@ const headers: argument.Validator = {
 const anything: argument.Validator = { expected: 'a value', fits: () => true }
 const anythingGiven: argument.Validator = { expected: 'a value or null', fits: (value) => value !== undefined }
 
-/** The records of a producer with these formats. A part with a format can have any type, which the format checks. */
+/**
+ * Returns the record validator for a producer. A key or value with a format may have any type, since the format checks
+ * it.
+ */
 function recordKind(formats: { readonly key?: unknown; readonly value?: unknown }): argument.Validator {
   return objectOf<ProducerRecord>(
     "a record, as in { topic: 'orders', value: 'x' }",
@@ -73,7 +79,7 @@ function recordKind(formats: { readonly key?: unknown; readonly value?: unknown 
       key: optional(formats.key === undefined ? dataOrNull : anything),
       value: formats.value === undefined ? dataOrNull : anythingGiven,
       headers: optional(headers),
-      // Their values are checked when the topic is known.
+      // These fields are validated later, when the topic is known.
       partition: optional(anything),
       timestamp: optional(anything),
       deliverAt: optional(anything),
@@ -117,5 +123,5 @@ export class RecordValidator {
   }
 }
 
-/** The records themselves are checked one by one. */
+/** Checks only that the argument is an array. Each record is validated separately. */
 export const RECORDS: argument.Validator = { expected: 'a list of records', fits: (value) => Array.isArray(value) }

@@ -38,17 +38,17 @@ export interface ProducerRecord<K = Data, V = Data> {
 /** A duration in milliseconds, or with a unit, such as `90s`, `10m`, `12h` or `7d`. */
 export type Duration = number | `${number}${'ms' | 's' | 'm' | 'h' | 'd'}`
 
-/** Names a scheduled record. */
+/** Identifies a scheduled record to cancel. */
 export interface Cancellation {
   readonly topic: string
   readonly scheduleId: string
 }
 
-/** The position of a written record. For a scheduled one, that in its schedule topic. */
+/** The position of a written record. For a scheduled record, this is its position in the schedule topic. */
 export interface SentRecord {
   readonly topic: string
   readonly partition: number
-  /** -1 with acks 0, and if the broker has written the record but no longer knows its offset. */
+  /** The record's offset. It is -1 with acks 0, or if the broker wrote the record but no longer knows its offset. */
   readonly offset: number
   /** The record's timestamp, or the time when the broker appended it if the topic has `message.timestamp.type=LogAppendTime`. */
   readonly timestamp: number

@@ -6,14 +6,14 @@ import { describeThrown } from '../thrown.ts'
 import type { ConsumedRecord, RecordHeader } from './record.ts'
 
 const PREFIX = 'millrace-retry-'
-/** Precedes the name of an original header that would otherwise be taken for one of this format, or of the scheduler. */
+/** The prefix that escapes an original header whose name would clash with a retry or scheduler header. */
 const ESCAPE = `${PREFIX}header-`
 const MAX_GROUP_CHARACTERS = 200
 const MAX_ERROR_CHARACTERS = 60
 const MAX_MESSAGE_CHARACTERS = 300
 const MAX_HEADER_BYTES = 1_000
 
-/** A record as it was first consumed, and how many attempts at it have failed. */
+/** A record as it was first consumed, with its number of failed attempts. */
 export interface Retried {
   readonly record: ConsumedRecord
   readonly failures: number
@@ -24,19 +24,19 @@ export interface RetryCause {
   readonly group: string | null
   /** The name of the error, such as `TypeError`. */
   readonly error: string | null
-  /** The message can quote the record, so only users who may read the retry topic may see it. */
+  /** The error message. It can quote the record, so show it only to users who may read the retry topic. */
   readonly message: string | null
 }
 
-/** The delayed retries of a group, as a reader of their schedule reports them. */
+/** A summary of a group's pending delayed retries, built from the schedule topic. */
 export interface WaitingRetries {
   readonly group: string
   /** The retry topic. */
   readonly topic: string
   readonly waiting: number
-  /** When the first one is due, in milliseconds since the Unix epoch, or null if none waits. */
+  /** When the next retry is due, in milliseconds since the Unix epoch, or null if no retry is pending. */
   readonly nextDueMs: number | null
-  /** Whether consecutive records have failed, as when a service is down, rather than one now and then. */
+  /** Whether consecutive records have failed, which suggests an outage rather than isolated errors. */
   readonly isOutage: boolean
   /** The latest failure, with the offset of its retry in the schedule topic. */
   readonly last: (Omit<RetryCause, 'group'> & { readonly atMs: number; readonly offset: number }) | null
@@ -59,7 +59,7 @@ export function retryHeaders({ record, failures }: Retried, group: string, throw
   return [...own, ...added.map(([name, value]) => ({ key: PREFIX + name, value: Buffer.from(String(value)) }))]
 }
 
-/** The original of a record from a retry topic. Any other record is its own original. */
+/** Unwraps the original record from a retry record. Any other record is returned unchanged. */
 export function readRetried(raw: ConsumedRecord): Retried {
   const unchanged = { record: raw, failures: 0 }
   if (!isRetryTopic(raw.topic)) return unchanged
@@ -84,7 +84,7 @@ export function readRetryCause(headers: readonly RecordHeader[]): RetryCause {
   }
 }
 
-/** The same report for somebody who may not read the retry topic. */
+/** Removes the error message, for users who may not read the retry topic. */
 export function withoutErrorMessage(retries: WaitingRetries): WaitingRetries {
   return { ...retries, last: retries.last && { ...retries.last, message: null } }
 }

@@ -1,11 +1,11 @@
-// A format may encode a value long after `send`, when the application has changed it. No copy is faithful for every
-// object, because of private fields and comparisons by identity. So a snapshot rebuilds only what has changed.
+// A format may encode a value long after `send`, by which time the application may have mutated it. A deep copy would
+// lose private fields and object identity, so a snapshot rebuilds only the parts that have changed.
 import { isDeepStrictEqual } from 'node:util'
 
-/** Returns the value with the content that it had. Call it once, and use the result before the application runs again. */
+/** Returns the value as it was when the snapshot was taken. Call it once, and use the result synchronously. */
 export type Snapshot<T> = () => T
 
-/** A getter may return a new instance with the same getter, so they are followed only to this depth. */
+/** The depth limit for getters, because a getter can return a new object with the same getter endlessly. */
 const MAX_GETTER_DEPTH = 3
 /** Objects at a greater depth are not recorded, because a long chain of references would overflow the stack. */
 const MAX_DEPTH = 200
@@ -16,7 +16,10 @@ interface Walk {
   readonly getterDepth: number
 }
 
-/** Records bytes, dates, collections, enumerable properties, and what getters and `toJSON` show of private fields. */
+/**
+ * Captures a value's bytes, dates, collections and enumerable properties, and any private state that getters or
+ * `toJSON` expose.
+ */
 export function snapshot<T>(value: T): Snapshot<T> {
   return capture(value, { seen: new Map(), depth: 0, getterDepth: 0 }) as Snapshot<T>
 }
@@ -67,7 +70,7 @@ function captureObject(value: object, walk: Walk): Snapshot<unknown> {
 }
 
 function captureBytes(value: ArrayBufferView | ArrayBuffer): Snapshot<unknown> {
-  // The method `slice` of a Buffer does not copy, and `structuredClone` copies the whole memory behind a view.
+  // Copy explicitly: `Buffer.slice` does not copy, and `structuredClone` copies a view's whole backing buffer.
   const copy = Buffer.isBuffer(value)
     ? Buffer.from(value)
     : value instanceof DataView
@@ -113,12 +116,12 @@ function privateMembers(prototype: object | null): readonly (readonly [string, P
   return [...inherited, ...Object.entries(Object.getOwnPropertyDescriptors(prototype))]
 }
 
-/** JavaScript has no reflection for private fields, except for the source of a class or method. */
+/** Searches the source text of a class or method, because JavaScript has no reflection for private fields. */
 function usesPrivateFields(code: unknown): boolean {
   return typeof code === 'function' && String(code).includes('.#')
 }
 
-/** The names and values of the enumerable properties, alternately. */
+/** Returns the enumerable properties as a flat list: name, value, name, value, and so on. */
 function readProperties(value: object): unknown[] {
   return Object.keys(value).flatMap((name) => [name, readSafely(() => Reflect.get(value, name))])
 }
@@ -127,7 +130,10 @@ function readGetter(value: object, name: string): unknown {
   return readSafely(() => (name === 'toJSON' ? (value as { toJSON(): unknown }).toJSON() : Reflect.get(value, name)))
 }
 
-/** A getter that throws must not fail the record, because its format may never read it. */
+/**
+ * Reads a property and ignores errors. A throwing getter must not fail the record, because the format may never call
+ * it.
+ */
 function readSafely(read: () => unknown): unknown {
   try {
     return read()

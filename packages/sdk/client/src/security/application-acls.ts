@@ -5,7 +5,7 @@ import { check, nonEmpty } from '../options.ts'
 
 const { listOf, objectOf, oneOf, optional } = argument
 
-/** A row of the table of ACLs. */
+/** A kind of application, which selects a row of `APPLICATION_ACLS`. */
 export type ApplicationKind =
   | 'producer'
   | 'consumer'
@@ -28,11 +28,11 @@ export interface Application {
   /** The user that the application authenticates as. A name with a type, such as `Group:ops`, is used as the principal. */
   readonly user: string
   readonly kind: ApplicationKind
-  /** The topics that it reads. For a producer and for `send-back`, those that it writes. */
+  /** The topics that the application reads. For `producer` and `send-back`, the topics that it writes. */
   readonly topics?: readonly string[]
   /** The topics that a streams application reads with `app.table`. */
   readonly tables?: readonly string[]
-  /** The topics to which it writes its results. */
+  /** The topics to which the application writes its results. */
   readonly outputs?: readonly string[]
   /** The consumer group or share group in which the application reads. */
   readonly group?: string
@@ -48,7 +48,10 @@ export interface Application {
 
 type Parameter = Exclude<keyof Application, 'user' | 'kind'>
 
-/** Operations on the resources that a template names. It applies only if the application gives every `{parameter}` of the template. */
+/**
+ * Grants operations on the resources named by a template. The grant applies only if the application supplies every
+ * `{parameter}` in the template.
+ */
 type Grant = readonly [
   resourceType: NewAcl['resourceType'],
   template: string,
@@ -279,7 +282,7 @@ function values(application: Application, parameter: Parameter): readonly string
   return [application[parameter] ?? []].flat()
 }
 
-/** The names that a template stands for. A value that is a prefix already covers the rest of the template. */
+/** Expands a template into resource names. After a prefix value (`name*`), the rest of the template is redundant. */
 function expand(template: string, application: Application): readonly string[] {
   const found = PLACEHOLDER.exec(template)
   if (found === null) return [template]

@@ -8,7 +8,10 @@ import type { Authenticator } from './sasl.ts'
 /** Sends a SASL request over a connection, ahead of all other requests. */
 export type SendFirst = <Q, R>(api: Api<Q, R>, request: Q) => Promise<R>
 
-/** As in Kafka's Java client, so that the broker does not expire the session first. */
+/**
+ * The earliest point in a SASL session, as a fraction of its lifetime, at which it is renewed. Kafka's Java client uses
+ * the same value.
+ */
 const EARLIEST_RENEWAL = 0.85
 const LATEST_RENEWAL = 0.95
 
@@ -55,9 +58,10 @@ async function next(what: string, exchange: SaslExchange, challenge?: Uint8Array
     if (step.done === true ? challenge !== undefined : step.value instanceof Uint8Array) return step
     throw Object.assign(new TypeError('the function exchange of customSasl did not yield bytes'), { retriable: false })
   } catch (error) {
-    // That of `clientCredentials` has a message and a fix of its own.
+    // A `ConnectionError` from `clientCredentials` already has a useful message and fix.
     if (error instanceof ConnectionError) throw Object.assign(error, { credentialsFailed: isFinal(error) })
-    // After the first message, the broker's response was invalid. Before it, the application's callback has failed, which may be temporary.
+    // An error after the first message means that the broker's response was invalid. An earlier error comes from the
+    // application's callback, and may be temporary.
     const message = error instanceof Error ? error.message : String(error)
     if (challenge !== undefined) throw new KafkaError(ErrorCode.SASL_AUTHENTICATION_FAILED, what, message)
     const failure = new ConnectionError(`${what}: ${message}`)

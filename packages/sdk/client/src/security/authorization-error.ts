@@ -5,7 +5,7 @@ import { CertificateError } from './certificate-error.ts'
 /** An operation on a resource that no ACL allows. It can be spread into a `NewAcl`. */
 export interface MissingPermission {
   readonly resourceType: 'topic' | 'group' | 'cluster' | 'transactional-id'
-  /** `kafka-cluster` for the cluster. */
+  /** The resource's name, which is `kafka-cluster` for the cluster. */
   readonly resourceName: string
   readonly operation:
     | 'read'
@@ -22,7 +22,7 @@ export interface MissingPermission {
 /** What a broker has denied, and to whom. */
 export interface Denial extends Omit<MissingPermission, 'resourceName'> {
   readonly principal: string | null
-  /** Empty if the broker does not reveal them. */
+  /** The names of the denied resources. Empty if the broker does not reveal them. */
   readonly resourceNames: readonly string[]
 }
 
@@ -34,19 +34,24 @@ export const DENIAL_CODES = {
   'transactional-id': ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
 } as const
 
-/** A message names at most this many resources. */
+/** The maximum number of resources listed in an error message. */
 const MAX_NAMED = 5
-/** Causes can form a cycle. */
+/** The depth limit for following an error's causes, which can form a cycle. */
 const MAX_DEPTH = 16
 const FIX =
   'Ask an administrator to run the command in the message. If the ACL exists, look for one that denies the operation (millrace acl list), and check that the brokers map these credentials to this principal.'
 
-/** The principal lacks an ACL. The message has the command that grants it. `name` is `KafkaError`, and `code` is one of the `*_AUTHORIZATION_FAILED`. */
+/**
+ * Thrown when the principal lacks an ACL. The message includes the command that grants it. `name` is `KafkaError`, and
+ * `code` is one of the `*_AUTHORIZATION_FAILED` codes.
+ */
 export class AuthorizationError extends KafkaError {
   override readonly fix: string = FIX
-  /** Derived from the client's credentials, e.g. `User:billing`. Null if they do not reveal it, as with an opaque token. */
+  /**
+   * The principal, such as `User:billing`. Null if the client's credentials do not reveal it, as with an opaque token.
+   */
   readonly principal: string | null
-  /** Empty if the broker does not reveal the resource. */
+  /** The missing permissions. Empty if the broker does not reveal the resource. */
   readonly missing: readonly MissingPermission[]
   readonly #what: string
   readonly #denial: Denial
@@ -61,21 +66,24 @@ export class AuthorizationError extends KafkaError {
     this.#denial = denial
   }
 
-  /** The same error with details that only the caller knows. `what` is the beginning of the message. */
+  /** Returns a copy of this error with details that only the caller knows. `what` starts the message. */
   with({ what = this.#what, ...details }: Partial<Denial> & { readonly what?: string }): AuthorizationError {
     return new AuthorizationError(what, { ...this.#denial, ...details })
   }
 
   /**
-   * The error for a caller that looked a resource up in order to do `operation`. Brokers deny the lookup as `describe`, which `read`, `write`, `delete`
-   * and `alter` imply, so the command in the result suffices for both.
+   * Replaces a denied `describe` with the operation for which the caller looked up the resource. `read`, `write`,
+   * `delete` and `alter` all imply `describe`, so the suggested command grants both.
    */
   needing(operation: MissingPermission['operation']): AuthorizationError {
     return this.#denial.operation === 'describe' ? this.with({ operation }) : this
   }
 }
 
-/** Millrace applies the ACLs of its target to a topic of the scheduler. On Apache Kafka, both need them. */
+/**
+ * Adds the target topics to a denial of schedule topics. Millrace authorizes a schedule topic by its target's ACLs,
+ * while Apache Kafka needs ACLs on both.
+ */
 function withTargets(denial: Denial): Denial {
   if (denial.resourceType !== 'topic') return denial
   const names = denial.resourceNames.flatMap((name) => [authorizingTopic(name), name])
@@ -87,7 +95,7 @@ export function needing<E>(operation: MissingPermission['operation'], error: E):
   return error instanceof AuthorizationError ? error.needing(operation) : error
 }
 
-/** `needing` for the `catch` of a promise. */
+/** Returns a `catch` handler that applies `needing` to the error and rethrows it. */
 export function rethrowNeeding(operation: MissingPermission['operation']): (error: unknown) => never {
   return (error) => {
     throw needing(operation, error)
@@ -99,24 +107,24 @@ export function isAuthorizationError(error: unknown): boolean {
   return findAuthorizationError(error) !== null
 }
 
-/** The error for which `isAuthorizationError` is true, whose message names the missing ACL; null if there is none. */
+/** Returns the underlying error that `isAuthorizationError` detects, or null. Its message names the missing ACL. */
 export function findAuthorizationError(error: unknown): Error | null {
   return findCause(error, isDenial)
 }
 
-/** Whether the error is about the application's permissions or credentials, so that it says nothing about the record that was being handled. */
+/** Whether an error was caused by the application's permissions or credentials, rather than by the current record. */
 export function isAccessError(error: unknown): boolean {
   const isRejectedLogin = (one: Error): boolean =>
     one instanceof CertificateError || (one instanceof KafkaError && one.code === ErrorCode.SASL_AUTHENTICATION_FAILED)
   return findCause(error, (one) => isDenial(one) || isRejectedLogin(one) || hasNoCredentials(one)) !== null
 }
 
-/** A password or token function has failed for good. */
+/** Whether a password or token callback has failed permanently. */
 function hasNoCredentials(error: Error): boolean {
   return (error as { readonly credentialsFailed?: unknown }).credentialsFailed === true
 }
 
-/** Errors of other packages, such as `RegistryError`, mark themselves with `accessDenied`. */
+/** Whether an error denies access. Errors of other packages, such as `RegistryError`, set `accessDenied`. */
 function isDenial(error: Error): boolean {
   if (error instanceof KafkaError) return Object.values<number>(DENIAL_CODES).includes(error.code)
   return (error as { readonly accessDenied?: unknown }).accessDenied === true
@@ -158,7 +166,7 @@ function explanation({ principal, resourceType, resourceNames, operation }: Deni
 /** The `millrace acl add` command that grants a permission, quoted for a POSIX shell. An unknown principal is written as `USER`. */
 export function grantCommand(principal: string | null, permission: MissingPermission): string {
   const { resourceType, resourceName, operation } = permission
-  // The command takes a name that has a type of its own as the whole principal.
+  // Strip `User:`, unless the rest looks like `Type:name`, which the command would read as a complete principal.
   const user = principal?.replace(/^User:(?![A-Za-z]+:.)/, '') ?? 'USER'
   const resource = resourceType === 'cluster' ? '--cluster' : option(resourceType, resourceName)
   return `millrace acl add ${option('user', user)} ${resource} --allow ${operation}`

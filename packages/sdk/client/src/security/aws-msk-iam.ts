@@ -36,7 +36,7 @@ export interface AwsMskIamOptions {
 
 interface SignedToken {
   readonly token: string
-  /** In milliseconds since 1970. */
+  /** The token's expiry time, in milliseconds since the Unix epoch. */
   readonly expiryTime: number
 }
 
@@ -71,7 +71,10 @@ const OPTIONS = objectOf<AwsMskIamOptions>(
   refuseUnknown('Use region, profile, roleArn, roleSessionName or credentials.'),
 )
 
-/** Connections share a token for this long, so that they do not all ask AWS for credentials. A rejected one must be gone before `Rejections` gives up. */
+/**
+ * How long connections share a token, to avoid one AWS call per connection. It is shorter than the grace period of
+ * `Rejections`, so that a rejected token is replaced before the client gives up.
+ */
 const REUSE_MS = 2_000
 const BROKER_REGION = /\.kafka(?:-serverless)?\.([a-z\d-]+)\.amazonaws\.com(?:\.cn)?$/
 
@@ -118,8 +121,8 @@ function failed(error: unknown): never {
 }
 
 /**
- * Signature Version 4 requires a lifetime in whole seconds, but the signer uses the exact time that the credentials have
- * left if that is below 15 minutes. Such a token is signed again, with credentials that do not show their expiration.
+ * Signs a token whose lifetime is in whole seconds, as Signature Version 4 requires. If the credentials expire within
+ * 15 minutes, the signer uses their exact remaining time. The token is then signed again with the expiration hidden.
  */
 async function signValid(signer: Signer, options: AwsMskIamOptions): Promise<SignedToken> {
   const signed = await sign(signer, options)
@@ -129,7 +132,7 @@ async function signValid(signer: Signer, options: AwsMskIamOptions): Promise<Sig
   return { ...signed, token }
 }
 
-/** The credentials with which `sign` signs. The signer does not export its providers from its root. */
+/** Resolves the credentials that `sign` would use. The signer's main entry point does not export its providers. */
 async function resolveCredentials(options: AwsMskIamOptions): Promise<AwsCredentials> {
   const { region, profile, roleArn, roleSessionName, credentials } = options
   if (credentials !== undefined) return typeof credentials === 'function' ? credentials() : credentials

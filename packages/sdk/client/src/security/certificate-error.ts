@@ -23,7 +23,7 @@ interface TlsFailure extends NodeJS.ErrnoException {
 
 /** The two sides of a connection that failed. */
 export interface TlsSides {
-  /** `host:port` */
+  /** The broker's address as `host:port`. */
   readonly broker: string
   /** Whether a client certificate is configured. */
   readonly hasCertificate: boolean
@@ -79,7 +79,9 @@ function untrustedCa(code: string, broker: string): CertificateError {
   )
 }
 
-/** The TLS alert that the broker sent before it closed the connection. With TLS 1.3 it arrives after the client's side of the handshake. */
+/**
+ * Explains a TLS alert from the broker. With TLS 1.3, the alert arrives after the client has finished its handshake.
+ */
 function explainAlert(code: string, { broker, hasCertificate }: TlsSides): Error | null {
   const isRejected = REFUSED.test(code)
   // Java sends the same alert for a missing certificate as for a bad one.

@@ -5,17 +5,17 @@ import { saslFrom } from './config-sasl.ts'
 import { parseList, tlsFrom } from './config-tls.ts'
 import type { ClientSettings } from './options.ts'
 
-/** The connection options that a properties file has. */
+/** The connection options that can be read from a properties file. */
 export type ClientConfig = Partial<
   Pick<ConnectionOptions, 'bootstrap' | 'clientId' | 'rack' | 'maxRequestBytes' | 'metadataMaxAgeMs' | 'tls' | 'sasl'>
 >
 
 const PROTOCOL = 'security.protocol'
 const PROTOCOLS = ['PLAINTEXT', 'SSL', 'SASL_PLAINTEXT', 'SASL_SSL']
-/** Security settings that never cause a refusal: most are specific to Java or Kerberos, and have no effect here. */
+/** Security settings that are accepted but ignored. Most are specific to Java or Kerberos. */
 const IGNORED_SETTINGS =
   /^(ssl\.(protocol|provider|keymanager\.algorithm|trustmanager\.algorithm|secure\.random\.implementation)|sasl\.(kerberos|login)\..*|sasl\.oauthbearer\.(jwks\.|header\.urlencode|expected\.|clock\.skew|sub\.claim|scope\.claim).*|security\.providers)$/
-/** Broker settings, which a client ignores in a shared file. */
+/** Broker settings, which are ignored so that clients and brokers can share a properties file. */
 const BROKER_SETTINGS =
   /^(ssl\.(client\.auth|principal\.mapping\.rules|allow\.(dn|san)\.changes)|sasl\.(enabled\.mechanisms|mechanism\.(inter\.broker|controller)\.protocol|server\..*)|security\.inter\.broker\.protocol)$/
 const KNOWN = new Set([
@@ -106,13 +106,16 @@ function toSettings(values: Readonly<Record<string, string>>, path: string | nul
   }
 }
 
-/** Removes a prefix such as `SASL_SSL://`. One that contradicts the protocol stays, so that `createClient` refuses it. */
+/**
+ * Parses the addresses, and strips a prefix such as `SASL_SSL://`. A prefix that contradicts the protocol is kept, so
+ * that `createClient` rejects it.
+ */
 function addresses(bootstrap: string, protocol: string | null): readonly string[] {
   const prefix = new RegExp(`^${protocol ?? 'PLAINTEXT'}://`, 'i')
   return parseList(bootstrap).map((address) => address.replace(prefix, ''))
 }
 
-/** 0 if it is unset. */
+/** Reads a setting as a whole number. Returns 0 if it is unset. */
 function wholeNumber(settings: ClientSettings, key: string): number {
   const text = settings.get(key) ?? '0'
   if (/^\d+$/.test(text)) return Number(text)
@@ -120,7 +123,7 @@ function wholeNumber(settings: ClientSettings, key: string): number {
 }
 
 function checkKeys(settings: AllSettings, protocol: string | null): void {
-  // Without this setting a connection is not encrypted.
+  // Reject a misspelled `security.protocol`, because ignoring it would leave the connection unencrypted.
   const misspelled = settings.keys.find((key) => nearestName(key, [PROTOCOL], 2) !== null && key !== PROTOCOL)
   if (misspelled !== undefined) throw settings.invalid(misspelled, 'is unknown', `Did you mean ${PROTOCOL}?`)
   const secured = settings.keys.filter(

@@ -17,7 +17,7 @@ export interface ClientCredentials {
 
 interface IssuedToken {
   readonly value: string
-  /** The milliseconds since it was requested. */
+  /** Returns the milliseconds since the token was requested. */
   readonly age: () => number
   readonly renewAge: number
   readonly lastAge: number
@@ -26,13 +26,16 @@ interface IssuedToken {
 const TIMEOUT_MS = 10_000
 /** A token is renewed after this fraction of its lifetime. */
 const USED_PART = 0.8
-/** An authentication failure is not retried, so a token is not used in the last tenth of its lifetime, capped at this time. */
+/**
+ * The cap on the safety margin before a token expires. A token is not used in the last tenth of its lifetime, because
+ * an authentication failure is not retried.
+ */
 const MARGIN_MS = 10_000
 
 /**
- * Returns a function for `sasl.token` that gets tokens with the `client_credentials` grant. It requests the next one after 80 % of the
- * lifetime, and uses the current one until that arrives. Without a valid token it fails with an error whose `retriable` indicates whether the provider may
- * succeed later. Throws `MillraceError` CONFIG_INVALID for invalid options.
+ * Returns a function for `sasl.token` that fetches tokens with the `client_credentials` grant. A token is renewed in
+ * the background after 80% of its lifetime. If no valid token is available, the function rejects, and the error's
+ * `retriable` says whether the provider may succeed later. Throws `MillraceError` CONFIG_INVALID for invalid options.
  */
 export function clientCredentials(options: ClientCredentials): () => Promise<string> {
   check('clientCredentials', CLIENT_CREDENTIALS, options)
@@ -45,13 +48,13 @@ export function clientCredentials(options: ClientCredentials): () => Promise<str
       .then((issued) => (current = issued))
       .finally(() => (asking = null))
     if (current === null || current.age() >= current.lastAge) return (await asking).value
-    // The provider may be down for a while.
+    // Ignore a failed renewal while the current token is valid, because the provider may be down temporarily.
     asking.catch(() => undefined)
     return current.value
   }
 }
 
-/** Kafka's clients accept such a URL, too. */
+/** Warns about an unencrypted token URL. It is not an error, because Kafka's clients accept such URLs too. */
 function warnOfPlainUrl(url: string): void {
   const { protocol, hostname } = new URL(url)
   if (protocol !== 'http:' || isLoopback(hostname)) return
@@ -65,7 +68,7 @@ async function requestToken(options: ClientCredentials): Promise<IssuedToken> {
   const { url, clientId, clientSecret, scope, urlEncode } = options
   const login = [clientId, clientSecret].map((part) => (urlEncode === true ? encodeURIComponent(part) : part))
   const [requested, askedWallMs] = [PROCESS.now(), PROCESS.wallMs()]
-  // The monotonic clock stops while the machine is suspended.
+  // Check the wall clock too, because the monotonic clock stops while the machine is suspended.
   const age = (): number => Math.max(PROCESS.now() - requested, PROCESS.wallMs() - askedWallMs)
   const unreachable = (error: Error): never => {
     throw new TokenError(options, `cannot be reached: ${describeCause(error)}`, true)
@@ -123,7 +126,9 @@ function describeCause(error: Error): string {
   return code ?? message ?? error.message
 }
 
-/** From the response, or else from the token itself. Without either the token is used once. */
+/**
+ * Reads a token's lifetime from the response, or else from the token. If neither has it, the token is used only once.
+ */
 function lifetimeMs(token: string, expiresIn: unknown): number {
   const seconds = Number(expiresIn ?? Number.NaN)
   if (seconds > 0) return seconds * 1_000

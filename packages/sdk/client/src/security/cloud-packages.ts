@@ -22,8 +22,8 @@ export function loadCloudPackage(name: string): unknown {
 }
 
 /**
- * Gives a deadline to a call of a provider's package, which sets none. An unanswered call is repeated, and the first
- * result counts, so a lost request delays a login only briefly, and a slow provider still succeeds.
+ * Calls a cloud provider's library with a deadline, which the library lacks. A slow call is repeated, and the first
+ * result wins. A lost request thus delays a login only briefly, and a slow provider still succeeds.
  */
 export async function requestToken<T>(provider: string, request: () => Promise<T>): Promise<T> {
   const { promise, resolve, reject } = Promise.withResolvers<T>()
@@ -47,6 +47,6 @@ export async function requestToken<T>(provider: string, request: () => Promise<T
 /** The error for a provider that returned no token. It is retriable, because credential services have outages too. */
 export function tokenFailure(provider: string, cause: unknown, fix: string): ConnectionError {
   const reason = errorMessage(cause)
-  // Without `cause`, whose request may contain the credentials.
+  // Omit `cause`, because it can hold the HTTP request, including the credentials.
   return Object.assign(new ConnectionError(`could not get a token from ${provider}: ${reason}`), { fix })
 }

@@ -1,4 +1,5 @@
-// The settings are those of the providers' Java libraries, so that an existing file works. Their class names only select the provider.
+// Reads the settings of the cloud providers' Java libraries, so that existing properties files work. The Java class
+// names are used only to select the provider.
 import type { LoginModule } from '@millrace/security'
 import { awsMskIam } from './aws-msk-iam.ts'
 import { googleManagedKafka } from './google-managed-kafka.ts'
@@ -19,7 +20,7 @@ const AWS_OPTIONS = [
   'awsSecretAccessKey',
   'awsSessionToken',
 ]
-/** They do not change who the client is. */
+/** The AWS options that are safe to ignore, because they do not affect the client's identity. */
 const IGNORED_OPTIONS = new Set(['awsDebugCreds', 'awsMaxRetries', 'awsMaxBackOffTimeMs', 'awsStsRegion'])
 
 /** The mechanism of the cloud provider that the settings name; null if they name none. */
@@ -51,7 +52,10 @@ function iamFrom(settings: ClientSettings, module: LoginModule | null): SaslOpti
   return awsMskIam({ region, profile, roleArn, roleSessionName, credentials })
 }
 
-/** Refuses other options, because without them the client might authenticate as somebody else. */
+/**
+ * Reads a login module's options. Unknown options are rejected, because ignoring them might change the client's
+ * identity.
+ */
 function moduleOptions(
   settings: ClientSettings,
   module: LoginModule | null,

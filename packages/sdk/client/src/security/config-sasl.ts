@@ -67,7 +67,7 @@ function tokenSource(settings: ClientSettings, module: LoginModule | null): () =
       url === null ? 'is missing' : 'is not a URL',
       'Specify the token endpoint URL of the identity provider, or file:///… for a file with a token.',
     )
-  // Kubernetes and other platforms renew a token in a file.
+  // Read the file each time, because Kubernetes and other platforms renew the token in place.
   if (url.startsWith('file:')) return async () => (await readFile(fileURLToPath(url), 'utf8')).trim()
   if (clientId && clientSecret)
     return clientCredentials({ url, clientId, clientSecret, urlEncode, ...(scope ? { scope } : {}) })

@@ -109,7 +109,10 @@ function ciphers(settings: ClientSettings): TlsOptions {
   return found.length === 0 ? {} : { ciphers: found.join(':') }
 }
 
-/** Java uses IANA names: TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384 is ECDHE-RSA-AES256-GCM-SHA384. */
+/**
+ * Converts Java's IANA cipher name to OpenSSL's, e.g. TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384 to
+ * ECDHE-RSA-AES256-GCM-SHA384.
+ */
 function openSslName(name: string): string {
   return name
     .replace(/^TLS_/, '')

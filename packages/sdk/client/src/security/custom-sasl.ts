@@ -4,8 +4,8 @@ import type { TokenOptions, SaslMechanism } from './mechanism.ts'
 import { CUSTOM_MECHANISM } from './options.ts'
 
 /**
- * A value for the option `sasl` that authenticates with `custom`. Applications that read the option expect a password or a token, so it has the form
- * of a token whose function throws.
+ * A `sasl` option that authenticates with the `custom` mechanism. It is shaped like `TokenOptions`, with a `token`
+ * function that throws, because applications that read the option expect a password or a token.
  */
 export interface CustomSasl extends TokenOptions {
   readonly custom: SaslMechanism

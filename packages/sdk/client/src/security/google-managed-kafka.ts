@@ -16,7 +16,7 @@ export interface GoogleManagedKafkaOptions {
   readonly principal?: string | undefined
 }
 
-/** What is used of the class of this name in `google-auth-library`. It caches and renews its access token. */
+/** The subset of `GoogleAuth` from `google-auth-library` that is used here. It caches and renews its access token. */
 interface GoogleAuth {
   getClient(): Promise<{
     getAccessToken(): Promise<{ readonly token?: string | null }>
@@ -33,7 +33,7 @@ const OPTIONS = objectOf<GoogleManagedKafkaOptions>(
 
 const SCOPE = 'https://www.googleapis.com/auth/cloud-platform'
 const PRINCIPAL_VARIABLE = 'GOOGLE_MANAGED_KAFKA_AUTH_PRINCIPAL'
-/** Assumed for an access token without an expiry date. */
+/** The lifetime assumed for an access token that has no expiry date. */
 const LIFETIME_MS = 300_000
 
 /**
@@ -49,7 +49,7 @@ export function googleManagedKafka(options: GoogleManagedKafkaOptions = {}): Cus
   const token = (): Promise<string> => {
     let unanswered: GoogleAuth | null = null
     return requestToken('Google', async () => {
-      // An instance gives its pending request to every later caller, so only a new one can repeat it.
+      // `GoogleAuth` shares a pending request with later callers, so retrying it needs a new instance.
       if (auth === unanswered) auth = newAuth()
       unanswered = auth
       return kafkaToken(auth, principal)
@@ -58,7 +58,7 @@ export function googleManagedKafka(options: GoogleManagedKafkaOptions = {}): Cus
   return customSasl({ mechanism: 'OAUTHBEARER', exchange: () => oauthbearer({ token }) })
 }
 
-/** The brokers expect the layout of a JWT, with the access token in the place of the signature. */
+/** Builds the token that Google's brokers expect: a JWT with the access token in place of the signature. */
 async function kafkaToken(auth: GoogleAuth, principal: string | undefined): Promise<string> {
   const client = await auth.getClient().catch(failed)
   const { token } = await client.getAccessToken().catch(failed)

@@ -19,7 +19,10 @@ export interface PasswordOptions {
 export interface TokenOptions {
   /** Selects authentication with an OAuth 2 bearer token. */
   readonly mechanism: 'OAUTHBEARER'
-  /** Called for each authentication, so it should cache a token while that is valid. `clientCredentials` creates such a function. */
+  /**
+   * Returns a token. It is called for each authentication, so it should cache valid tokens, as `clientCredentials`
+   * does.
+   */
   readonly token: () => string | Promise<string>
   /** SASL extensions for the broker (KIP-342). */
   readonly extensions?: Readonly<Record<string, string>>
@@ -29,7 +32,9 @@ export interface TokenOptions {
   readonly userClaim?: string
 }
 
-/** One SASL exchange: yields the client's messages and receives the broker's. Throws if the broker's are invalid. */
+/**
+ * One SASL exchange, which yields client messages and receives broker messages. Throws on an invalid broker message.
+ */
 export type SaslExchange = AsyncGenerator<Uint8Array, void, Uint8Array>
 
 /** A SASL mechanism of your own, or that of a cloud provider. Its credentials are never sent to HTTP servers, such as the schema registry. */
@@ -40,7 +45,9 @@ export interface SaslMechanism {
   readonly exchange: (broker: { readonly host: string; readonly port: number }) => SaslExchange
 }
 
-/** The error for a callback that does not return a string. Unlike an error that it throws, this is not retried. */
+/**
+ * Builds the error for a callback that returns something other than a string. Unlike a thrown error, it is not retried.
+ */
 export function notAStringError(option: 'password' | 'token'): Error {
   return Object.assign(new TypeError(`the function sasl.${option} did not return a string`), { retriable: false })
 }

@@ -5,7 +5,7 @@ import type { TlsOptions } from './tls.ts'
 
 const { flag, objectOf, oneOf, optional, secret, text, recordOf } = argument
 
-/** What a reader of settings needs. An empty value is treated as unset. */
+/** Read access to a client's settings. An empty value is treated as unset. */
 export interface ClientSettings {
   get(key: string): string | null
   has(key: string): boolean
@@ -20,7 +20,9 @@ const FOREIGN =
   /^(ssl|tls|sasl|security|socketFactory|(use|enable)(ssl|tls|sasl)$|(user(name)?|password|ca|cert|pfx|mechanism|auth|credentials)$)/i
 const MISSPELLED = /^(tsl|lts|tl|sals|sasi|sas|sassl|saasl|slas|sll)$/i
 
-/** Names for security options of other clients. They are rejected, not ignored, because the client would otherwise connect in plaintext. */
+/**
+ * Rejects security options that use another client's names. Ignoring them would make the client connect in plaintext.
+ */
 export function refusedSecurity(name: string, value: unknown): argument.Refusal | null {
   const isSecurity = FOREIGN.test(name) || MISSPELLED.test(name)
   if (!isSecurity || NONE.has(value)) return null
@@ -30,12 +32,12 @@ export function refusedSecurity(name: string, value: unknown): argument.Refusal 
   }
 }
 
-/** An ignored option inside `tls` or `sasl` could weaken the connection, or change its user. */
+/** Rejects unknown options in `tls` or `sasl`, because ignoring one could weaken the connection or change its user. */
 export function refuseUnknown(fix: string): { refusal: (name: string, value: unknown) => argument.Refusal | null } {
   return { refusal: (_name, value) => (value === null ? null : { why: 'it would be ignored.', fix }) }
 }
 
-/** Its content is validated when it is used, because there are many formats. */
+/** Checks only a certificate's type. Its content can have many formats, so it is validated when it is used. */
 const certificate: argument.Validator = {
   expected: 'the content of a PEM file, or a list of them',
   fits: (value) => isData(value) || Array.isArray(value),

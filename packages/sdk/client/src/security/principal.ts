@@ -3,8 +3,8 @@ import type { Authenticator } from './sasl.ts'
 import type { TlsConnector } from './tls.ts'
 
 /**
- * The principal that brokers with default settings derive from these credentials; null if the credentials do not reveal it. No API reports it, so
- * it is used only in messages.
+ * Guesses the principal that brokers with default settings derive from these credentials, or returns null. No API can
+ * confirm the guess, so it is used only in messages.
  */
 export function principal(credentials: {
   readonly authenticator: Authenticator | null

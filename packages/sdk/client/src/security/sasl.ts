@@ -8,26 +8,29 @@ import { cachedDerivation, type KeyDerivation, scram } from './scram.ts'
 /** How the client authenticates. PLAIN and OAUTHBEARER send their secret in the clear, so use them only with `tls`. */
 export type SaslOptions = PasswordOptions | TokenOptions
 
-/** The password or token in the option `sasl`, which HTTP servers can check too; null if it has neither. */
+/**
+ * Returns the `sasl` option if it is a password or token, which HTTP servers can also verify. Otherwise returns null.
+ */
 export function passwordOrToken(sasl: SaslOptions | null | undefined): SaslOptions | null {
   return typeof sasl !== 'object' || sasl === null || 'custom' in sasl ? null : sasl
 }
 
-/** For this long after a rejected re-authentication, new connections may be rejected too. */
+/** How long login failures on new connections stay retriable after a rejected re-authentication. */
 const GRACE_MS = 5_000
 
 /** Amazon MSK reports its limit on new connections as an authentication failure. */
 const RATE_LIMITED = /too many connects/i
 
 /**
- * Decides which authentication failures of a client are final. A broker may reject a re-authentication whose credentials are valid on a new
- * connection, for example because the session name of a role has changed. So the client reconnects. Only a connection that was once accepted starts a
- * grace period, so revoked credentials always end in a final error.
+ * Decides which authentication failures are final. A broker may reject a re-authentication although the credentials
+ * work on a new connection, for example because a role's session name has changed. The client therefore reconnects
+ * during a grace period. Only a previously accepted connection starts that period, so revoked credentials always end in
+ * a final error.
  */
 class Rejections {
   private graceUntil = Number.NEGATIVE_INFINITY
 
-  /** The error with which the connection fails: a retriable one, or the given one. */
+  /** Returns a retriable error if the rejection may be temporary, and the given error otherwise. */
   classify(error: unknown, { nowMs, isRenewal }: { readonly nowMs: number; readonly isRenewal: boolean }): unknown {
     if (!(error instanceof KafkaError)) return error
     if (!isRenewal && error.code !== ErrorCode.SASL_AUTHENTICATION_FAILED) return error
@@ -42,10 +45,10 @@ class Rejections {
 /** Authenticates any number of connections. Keeps the secrets in closures, so that inspecting a client does not reveal them. */
 export interface Authenticator {
   readonly mechanism: string
-  /** For messages, such as `as alice with PLAIN`. */
+  /** A description for error messages, such as `as alice with PLAIN`. */
   readonly name: string
   readonly rejections: Rejections
-  /** The user name, or the subject of the last token; null if that has none. */
+  /** Returns the user name or the last token's subject, or null if the token has no subject. */
   user(): string | null
   begin(broker: Address): SaslExchange
 }

@@ -5,7 +5,7 @@ import type { SaslExchange } from './mechanism.ts'
 const DIGESTS = { 'SCRAM-SHA-256': 'sha256', 'SCRAM-SHA-512': 'sha512' } as const
 const NONCE_BYTES = 24
 const MIN_ITERATIONS = 4_096
-/** Kafka allows 16,384. More than this would let a rogue broker keep the client busy. */
+/** The iteration limit, which keeps a rogue broker from tying up the client's CPU. Kafka allows only 16,384. */
 const MAX_ITERATIONS = 1_000_000
 const deriveAnew = promisify(pbkdf2)
 
@@ -25,7 +25,10 @@ export interface ScramOptions {
   readonly derive?: KeyDerivation
 }
 
-/** Keeps the last result, as RFC 5802 allows. One is enough, because the brokers of a cluster share a user's salt. */
+/**
+ * Caches the last salted password, as RFC 5802 allows. One entry suffices, because all brokers use the same salt for a
+ * user.
+ */
 export function cachedDerivation(): KeyDerivation {
   let last: { readonly inputs: unknown; readonly salted: Promise<Buffer> } | null = null
   return (...inputs) => {

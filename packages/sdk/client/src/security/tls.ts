@@ -41,7 +41,7 @@ export interface TlsOptions extends Pick<
 export interface TlsConnector {
   /** Whether a client certificate is configured. */
   readonly hasCertificate: boolean
-  /** The subject of the client certificate, as brokers write it; null without one. */
+  /** Returns the client certificate's subject in the brokers' format, or null if there is no certificate. */
   subject(): string | null
   to(address: Address): ConnectionOptions
 }
@@ -67,7 +67,9 @@ export function tlsConnector(options: TlsOptions): TlsConnector {
   }
 }
 
-/** Only a socket gives access to the certificate of a PKCS12 keystore. This one is never connected. */
+/**
+ * Reads the client certificate's subject through an unconnected socket, the only way to access a PKCS12 certificate.
+ */
 function ownSubject(secureContext: SecureContext): string | null {
   const socket = new TLSSocket(new PassThrough(), { secureContext })
   const certificate = socket.getX509Certificate()
@@ -96,7 +98,10 @@ function buildSecureContext(options: SecureContextOptions): ReturnType<typeof cr
   }
 }
 
-/** Node ignores a CA entry without a certificate, and everything after a corrupt one, so the client would trust no CA. */
+/**
+ * Whether a PEM text starts with a readable certificate. Node silently ignores a CA entry without one, and everything
+ * after a corrupt one, which would leave the client trusting no CA.
+ */
 export function hasCertificate(pem: string): boolean {
   const [first] = /-----BEGIN (TRUSTED )?CERTIFICATE-----[^-]+-----END \1?CERTIFICATE-----/.exec(pem) ?? []
   try {
@@ -126,7 +131,9 @@ const NO_PEM = [
   'Pass the content of the files, which begins with -----BEGIN, not their names.',
 ] as const
 
-/** OpenSSL's errors for certificates and keys. The original error is omitted, because it may quote what it could not read. */
+/**
+ * Explanations for OpenSSL's certificate and key errors. The original error is omitted, because it may quote the input.
+ */
 const PROBLEMS: readonly (readonly [pattern: RegExp, problem: string, fix: string])[] = [
   [
     /KEY_VALUES_MISMATCH|key values mismatch/i,

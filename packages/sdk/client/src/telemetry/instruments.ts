@@ -2,7 +2,7 @@ import type { Address } from '@millrace/base'
 import type { ConsumerMemory, MemberLag } from './metrics.ts'
 import type { Attributes, GaugeCallback, Meter } from './open-telemetry.ts'
 
-/** The buckets that the messaging conventions recommend. */
+/** The histogram buckets that OpenTelemetry's messaging conventions recommend. */
 const SECONDS = {
   unit: 's',
   advice: { explicitBucketBoundaries: [0.005, 0.01, 0.025, 0.05, 0.075, 0.1, 0.25, 0.5, 0.75, 1, 2.5, 5, 7.5, 10] },
@@ -44,7 +44,10 @@ function destinationAttributes({ topic, partition, group }: Destination, server:
 /** What the gauges of a client report. */
 export interface GaugeSources {
   readonly clientId: string
-  /** The first bootstrap address names the cluster. That of a leader would start new series after each election. */
+  /**
+   * The first bootstrap address, which identifies the cluster. A leader's address would start a new time series after
+   * each election.
+   */
   readonly server?: Address | undefined
   readonly lags: () => readonly MemberLag[]
   readonly memory?: () => ConsumerMemory

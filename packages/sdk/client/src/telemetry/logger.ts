@@ -4,7 +4,7 @@ import type { ClientWorld } from '../world.ts'
 
 type Fields = Readonly<Record<string, unknown>>
 
-/** Where a client writes its log. A pino logger and `console` fit. */
+/** The logger that a client writes to. Both a pino logger and `console` are compatible. */
 export interface ClientLogger {
   /** Receives details, such as opened connections and failed requests. */
   debug(fields: Fields, message: string): void
@@ -26,11 +26,11 @@ export const LOGGER: argument.Validator = {
 /** Writes an entry. Never throws. */
 export type Log = (level: keyof ClientLogger, message: string, fields: Fields) => void
 
-/** Entries are written in the middle of the client's state changes, which a logger that throws must not interrupt. */
+/** Wraps a logger so that it never throws, because entries are written in the middle of state changes. */
 export function createLog(logger: ClientLogger, world: Pick<ClientWorld, 'warn'>, clientId: string): Log {
   let hasFailed = false
   return (level, message, { error = null, ...fields }) => {
-    // A JSON logger omits the message of an error, because it is not enumerable.
+    // Copy the error's message, which JSON loggers omit because it is not enumerable.
     const reason = error === null ? {} : { reason: describeThrown(error).message }
     try {
       logger[level]({ clientId, ...fields, ...reason }, message)
@@ -42,7 +42,7 @@ export function createLog(logger: ClientLogger, world: Pick<ClientWorld, 'warn'>
   }
 }
 
-/** The same world, except that its warnings go to the log. */
+/** Wraps a `ClientWorld` so that its warnings go to the log. */
 export function withLoggedWarnings(world: ClientWorld, log: Log): Required<ClientWorld> {
   return {
     principal: world.principal,

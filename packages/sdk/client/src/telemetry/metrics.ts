@@ -9,7 +9,7 @@ export interface ClientCounts {
   bytesReceived: number
   /** Records that were acknowledged, or sent with acks 0. */
   recordsProduced: number
-  /** Their size before compression. */
+  /** The size of the produced records before compression. */
   bytesProduced: number
   /** Records that failed permanently. */
   produceErrors: number
@@ -45,11 +45,11 @@ export interface RequestMetrics {
 
 /** A member's lag in a partition. */
 export interface ConsumerLag extends TopicPartition {
-  /** The offset after the records that are handled without a gap. */
+  /** The offset below which all records are handled. */
   readonly handled: number
   /** The offset after the last record that can be read. */
   readonly end: number
-  /** The difference between the two offsets. */
+  /** `end` minus `handled`. */
   readonly lag: number
 }
 
@@ -59,11 +59,11 @@ export interface MemberLag extends ConsumerLag {
 
 /** What `client.metrics()` returns. */
 export interface ClientMetrics extends Readonly<ClientCounts> {
-  /** The memory of records that producers have accepted and that have no result yet. */
+  /** The bytes of records that producers have accepted and that are neither acknowledged nor failed yet. */
   readonly bufferedBytes: number
-  /** The memory of records that consumers have fetched and not yet handled. `prefetchBytes` limits it for each one. */
+  /** The bytes of records that are fetched but not yet handled. `prefetchBytes` limits this per consumer. */
   readonly prefetchedBytes: number
-  /** The number of partitions whose next records cannot start, because unfinished ones have filled their memory. */
+  /** The number of partitions that are blocked because unfinished records have used up their memory. */
   readonly blockedPartitions: number
   readonly requests: readonly RequestMetrics[]
   /** The lag of the partitions that group members of this client read, as of the last fetch. */
@@ -93,7 +93,7 @@ export function noCounts(): ClientCounts {
 
 const BOUNDS_MS = [1, 2, 5, 10, 20, 50, 100, 200, 500, 1_000, 2_000, 5_000, 10_000, Number.POSITIVE_INFINITY]
 
-/** The requests of one API. */
+/** The latency histogram for the requests of one API. */
 export class RequestHistogram {
   private readonly api: string
   private readonly counts = BOUNDS_MS.map(() => 0)

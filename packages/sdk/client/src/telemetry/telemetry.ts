@@ -12,14 +12,14 @@ import {
 
 /** A request that completed or failed. */
 export interface RequestEvent {
-  /** `host:port` */
+  /** The broker's address as `host:port`. */
   readonly broker: string
   /** Kafka's name of the API, such as `Produce`. */
   readonly api: string
   readonly apiKey: number
   readonly version: number
   readonly correlationId: number
-  /** 0 without a response. */
+  /** The size of the response, or 0 if there was none. */
   readonly responseBytes: number
   readonly durationMs: number
   /** Why there is no valid response. An error code within a response is not reported here. */
@@ -38,7 +38,7 @@ export interface ProduceEvent {
   readonly topic: string
   readonly partition: number
   readonly records: number
-  /** Before compression. */
+  /** The batch's size before compression. */
   readonly bytes: number
   readonly error: Error | null
 }
@@ -58,13 +58,18 @@ export interface HandleEvent {
 export type RebalanceReason =
   /** The group rebalanced. */
   | 'rebalance'
-  /** The coordinator removed this member, because its session expired; or `close` timed out after a process pause, before the coordinator responded. Other members may already own the partitions. */
+  /**
+   * Other members may already own the partitions. Either the session expired and the coordinator removed this member,
+   * or `close` timed out after a process pause before the coordinator responded.
+   */
   | 'fenced'
 
 export interface RebalanceEvent {
   /** Partitions that this consumer reads from now on. */
   readonly assigned: readonly TopicPartition[]
-  /** Partitions that it no longer reads. Their handled records are committed, unless the reason is `fenced`. */
+  /**
+   * Partitions that this consumer no longer reads. Their handled records are committed, unless the reason is `fenced`.
+   */
   readonly revoked: readonly TopicPartition[]
   readonly reason: RebalanceReason
   /** This consumer's member id, as shown in group listings and broker logs. */
@@ -78,7 +83,7 @@ export interface GroupRebalanceEvent extends RebalanceEvent {
   readonly group: string
 }
 
-/** A member committed offsets, or could not. */
+/** Reports a group member's successful or failed offset commit. */
 export interface CommitEvent {
   readonly group: string
   readonly offsets: readonly { readonly topic: string; readonly partition: number; readonly offset: number }[]
@@ -122,7 +127,7 @@ const BATCHES = typed('millrace:client:produce')
 const REBALANCES = typed('millrace:client:rebalance')
 const COMMITS = typed('millrace:client:commit')
 const FORMATS = typed('millrace:client:format')
-/** Published where records are handled, so that nothing is measured without a subscriber. */
+/** The code that calls handlers publishes to this channel directly, so it can skip timing if there is no subscriber. */
 export const HANDLED = typed('millrace:client:handle')
 
 /** Counts what a client does, logs it, and publishes it to the subscribers of the channels. */
@@ -132,7 +137,7 @@ export class Telemetry {
   readonly lags = new Set<() => readonly MemberLag[]>()
   /** The record buffer of each consumer. */
   readonly buffers = new Set<{ readonly budget: { readonly bytes: number }; readonly blockedPartitions: number }>()
-  /** Null without a logger. */
+  /** The client's log, or null if no logger is configured. */
   readonly log: Log | null
   private readonly histograms = new Map<string, RequestHistogram>()
   private readonly onRequest: ((event: RequestEvent) => void) | undefined
@@ -164,7 +169,7 @@ export class Telemetry {
     histogram.add(event.durationMs, event.error !== null)
     if (event.error !== null) this.log?.('debug', 'request failed', { ...event })
     if (REQUESTS.hasSubscribers) REQUESTS.publish(event)
-    // The connection is in the middle of a state change, which the application must not interrupt.
+    // Defer the callback, so that application code does not run in the middle of the connection's state change.
     if (this.onRequest !== undefined) void Promise.resolve(event).then(this.onRequest)
   }
 
@@ -176,7 +181,7 @@ export class Telemetry {
     if (CONNECTIONS.hasSubscribers) CONNECTIONS.publish(event)
   }
 
-  /** A batch has completed. */
+  /** Counts and publishes a batch that was acknowledged or has failed. */
   produced(event: ProduceEvent): void {
     if (event.error !== null) {
       this.counts.produceErrors += event.records

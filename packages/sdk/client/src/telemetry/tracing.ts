@@ -25,7 +25,7 @@ import {
 export interface TraceOptions {
   /** The consumer group, for the attributes of the span. */
   readonly group?: string
-  /** Starts no span for a record without a trace context. Default false. */
+  /** If true, only records with a trace context get a span. Default false. */
   readonly requireParent?: boolean
 }
 
@@ -47,20 +47,20 @@ interface SendListener {
 
 type AnyRecord = ConsumedRecord<unknown, unknown>
 
-/** The context in the headers of a record, with its baggage, and the span that it names. */
+/** The trace context and baggage from a record's headers, and the span that they refer to. */
 interface Origin {
   readonly context: unknown
   readonly span: SpanContext | undefined
 }
 
 /**
- * Spans and metrics by OpenTelemetry's messaging conventions. A record gets its trace context once, from its first `send` span, and keeps it wherever it is
- * forwarded: through streams, into a dead letter topic and back.
+ * Emits spans and metrics that follow OpenTelemetry's messaging conventions. A record's trace context comes from its
+ * first `send` span, and is kept when the record passes through streams or a dead letter topic.
  */
 export class Tracing {
   private readonly api: OpenTelemetryApi
   private readonly options: TracingOptions
-  /** The id of the latest `process` span that covers only this record. */
+  /** Maps a record's headers to the ID of the latest `process` span that covers only that record. */
   private readonly ownSpans = new WeakMap<AnyRecord['headers'], string>()
   private created: Instruments | undefined
   private isClosed = false
@@ -130,7 +130,7 @@ export class Tracing {
     this.created?.close()
   }
 
-  /** Created at the first use, because a meter from before the start of the SDK never records anything. */
+  /** The instruments are created lazily, because a meter created before the SDK starts never records anything. */
   private get instruments(): Instruments | undefined {
     const { metrics } = this.api
     if (metrics !== undefined && !this.isClosed) this.created ??= new Instruments(metrics.getMeter(SCOPE), this.options)
@@ -162,7 +162,7 @@ export class Tracing {
     }
   }
 
-  /** A span has one parent, so a batch from several traces is only linked to them. */
+  /** Starts a `process` span. A span has only one parent, so a batch from several traces uses links instead. */
   private startProcess(records: readonly AnyRecord[], shared: Attributes): { span: Span; context: unknown } {
     const { context, trace } = this.api
     const origins = records.map(({ headers }) => this.extract(headers))
@@ -179,7 +179,8 @@ export class Tracing {
     const options = { kind: SPAN_KIND.consumer, attributes, links }
     const span = trace.getTracer(SCOPE).startSpan(`process ${first.topic}`, options, parent)
     const inner = trace.setSpan(parent, span)
-    // Decoding copies a record, but keeps its headers. Records without any share one array.
+    // The headers array identifies a record, because it survives decoding. Skip records without headers, which all
+    // share one array.
     if (records.length === 1 && first.headers.length > 0)
       this.ownSpans.set(first.headers, (trace.getSpanContext(inner) as SpanContext).spanId)
     return { span, context: inner }
@@ -203,7 +204,7 @@ export class Tracing {
 
   private extract(headers: ProducerHeaders): Origin {
     const { context, propagation, trace } = this.api
-    // A propagator may read more headers than its `fields()`, which are only those that it writes under fixed names.
+    // Pass all headers, because a propagator may read more than the fixed names in its `fields()`.
     const carrier: Record<string, string> = {}
     for (const [name, value] of headerEntries(headers))
       if (isData(value)) carrier[name] = typeof value === 'string' ? value : Buffer.from(value).toString()
@@ -211,7 +212,7 @@ export class Tracing {
     return { context: extracted, span: trace.getSpanContext(extracted) as SpanContext | undefined }
   }
 
-  /** Never replaces a header of the application. */
+  /** Adds the trace context headers to a record, without replacing any header that the application has set. */
   private inject<K, V>(record: ProducerRecord<K, V>, context: unknown): ProducerRecord<K, V> {
     const carrier: Record<string, string> = {}
     this.api.propagation.inject(context, carrier)
@@ -226,7 +227,7 @@ function toLinks(spans: readonly (SpanContext | undefined)[]): { readonly contex
   return spans.flatMap((context) => (context === undefined ? [] : [{ context }]))
 }
 
-/** Returns the `error.type`. */
+/** Records an error on a span, and returns the value for the `error.type` attribute. */
 function recordError(span: Span | null, error: unknown): string {
   const text = describeThrown(error)
   const type = error instanceof KafkaError ? error.codeName : error instanceof Error ? text.name : '_OTHER'

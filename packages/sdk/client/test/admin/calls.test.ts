@@ -139,7 +139,7 @@ describe('a call with several items', () => {
   })
 })
 
-/** A call, the question that it asks first, and the request for its change. */
+/** An admin call, the API of its initial lookup, and the API that makes its change. */
 type LimitedCall = readonly [
   what: string,
   request: Api,
@@ -177,7 +177,7 @@ describe('the limits of a call', () => {
       cluster.coordinateGroups()
       await expect(begin(admin, { timeoutMs: 50 })).rejects.toBeInstanceOf(TimeoutError)
       ended.resolve()
-      // A request that followed the late answer would arrive before the second of these.
+      // Make two round trips, so that any request triggered by the late response has arrived.
       for (const _ of [1, 2]) await admin.describeTopic('orders')
       expect(cluster.count(change)).toBe(0)
     },

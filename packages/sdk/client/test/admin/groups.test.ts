@@ -20,7 +20,7 @@ const GROUP = 'readers'
 const TOPIC = 'orders'
 const ALWAYS = 1_000
 
-/** Makes the broker that this function returns the coordinator of every group. */
+/** Answers FindCoordinator with the broker that `of` returns for each group. */
 function coordinate(cluster: FakeCluster, of: (groupId: string) => number): void {
   cluster.script(
     FindCoordinatorApi,
@@ -299,7 +299,7 @@ describe('the group admin', () => {
       memberMetadata: Buffer.alloc(0),
       memberAssignment,
     })
-    // Version 0: one topic, "t", with partitions 1 and 0; and the same cut short.
+    // A version 0 assignment of partitions 1 and 0 of topic "t". It is also used truncated.
     const bytes = Buffer.from('0000000000010001740000000200000001000000000000', 'hex')
     cluster.script(
       DescribeGroupsApi,

@@ -11,7 +11,7 @@ function answer(errorCode: number): DeleteTopicsResponse {
   return { throttleTimeMs: 0, responses: [{ name: TOPIC, topicId: ZERO_UUID, errorCode, errorMessage: null }] }
 }
 
-/** Lets the controller delete the topic when it is asked to, and answer as a broker does. */
+/** Makes the controller delete the topic on request, and respond as a real broker does. */
 function deleteWhenAsked(cluster: FakeCluster): void {
   const remove = (): DeleteTopicsResponse =>
     answer(cluster.topics.delete(TOPIC) ? ErrorCode.NONE : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)

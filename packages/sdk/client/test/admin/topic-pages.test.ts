@@ -28,7 +28,7 @@ function topic(name: string, partitions: readonly number[], topicId = ID) {
   }
 }
 
-/** Each page with its topics and their numbers of partitions. */
+/** Formats each page of the topic listing as its topics and their partition counts. */
 async function pagesOf(client: Client): Promise<readonly string[]> {
   const pages: string[] = []
   for await (const page of client.admin.topicPages())

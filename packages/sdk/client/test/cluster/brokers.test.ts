@@ -8,13 +8,13 @@ import { sleep } from '../../src/world.ts'
 import { generationOf, ModelCluster, TOPIC, topicIdOf } from './model-cluster.ts'
 
 const SILENT = { delayMs: Number.POSITIVE_INFINITY }
-/** Far less than the timeouts of the client. */
+/** A time limit far below the client's timeouts. */
 const SOON_MS = 20_000
 const SESSION_MS = 9_000
 const SEEDS = 40
 const ROUNDS = 4
 
-/** Work for the leader and for the coordinator, each of which ends when the right broker has answered. */
+/** Returns one call for the leader and one for the coordinator. Each resolves when the correct broker has responded. */
 function workOf(client: Cluster): { readonly atLeader: () => Promise<unknown>; atCoordinator: () => Promise<unknown> } {
   const options = { pool: new ConnectionPool(client.options), committedOnly: false, signal: client.signal }
   const coordinators = new Coordinators(client, new ConnectionPool(client.options))
@@ -25,7 +25,7 @@ function workOf(client: Cluster): { readonly atLeader: () => Promise<unknown>; a
   }
 }
 
-/** Fails as soon as the client replaces what it knows by something older. */
+/** Fails the test as soon as the client replaces its metadata with an older version. */
 function forbidOlderMetadata(model: ModelCluster, client: Cluster): void {
   let seen = { generation: 0, epoch: 0 }
   model.check = () => {
@@ -41,7 +41,9 @@ function forbidOlderMetadata(model: ModelCluster, client: Cluster): void {
   }
 }
 
-/** One broker is cut off, falls silent or ends, and others take its jobs. The topic may be created again before and afterwards. */
+/**
+ * Isolates, silences or stops one broker, and moves its roles to others. The topic may be recreated before and after.
+ */
 function failOne(model: ModelCluster, brokers: readonly number[]): void {
   const victim = model.pick([model.view.leader, model.view.coordinator, model.pick(brokers)])
   const others = brokers.filter((id) => id !== victim)
@@ -50,7 +52,7 @@ function failOne(model: ModelCluster, brokers: readonly number[]): void {
   model.change({ brokers, ...model.pick([{}, {}, recreated(), { exists: false }]) })
   model.faults.set(victim, model.pick([{ view: model.view }, { view: model.view }, SILENT, { isDown: true }]))
   model.change({ leader: model.pick(others), coordinator: model.pick(others) })
-  // The others list a broker until its session ends.
+  // The other brokers keep listing the failed broker until its session expires.
   model.world.after(model.pick([0, SESSION_MS]), () => model.change({ brokers: others }))
   model.change(model.view.exists && model.random() < 0.7 ? { epoch: model.view.epoch + 1 } : recreated())
 }
@@ -66,7 +68,7 @@ async function runSeed(seed: number): Promise<void> {
     failOne(model, brokers)
     const work = model.pick([[atLeader], [atCoordinator], [atLeader, atCoordinator]])
     await model.within(SOON_MS, Promise.all(work.map((begin) => begin())))
-    // Without any error, too, the client does not stay with the metadata of one broker.
+    // Even without errors, the client must not keep fetching metadata from the same broker.
     await model.within(SOON_MS, sleep(model.world, SESSION_MS))
     for (let time = 0; time < brokers.length; time++) await model.within(SOON_MS, client.refresh([TOPIC]))
     expect(client.cachedTopic(TOPIC)?.topicId).toBe(topicIdOf(model.view.generation))

@@ -122,7 +122,7 @@ describe('a connection', () => {
     const producer = cluster.client().producer({ acks: 1, requestTimeoutMs: 1 })
     await producer.send({ topic: TOPIC, value: 'first' })
     cluster.script(ProduceApi, () => {
-      // The answer is sent before, and is read afterwards.
+      // Simulate a process pause after the response is sent but before it is read.
       setImmediate(() => cluster.time.skip(5_500))
       return 'pass'
     })

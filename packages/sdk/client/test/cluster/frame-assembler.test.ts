@@ -37,7 +37,7 @@ describe('the frame assembler', () => {
       assembler.push(readBuffer.subarray(0, bytes))
       at += bytes
     }
-    // Frames stay as they are when the memory for the stream is used again.
+    // Overwrite the read buffer to check that returned frames do not depend on it.
     assembler.readBuffer().fill(0)
     expect(found.map((body) => Buffer.from(body).toString())).toEqual(texts)
   })

@@ -21,7 +21,7 @@ const TOPIC = 'orders'
 const ALWAYS = Number.POSITIVE_INFINITY
 const NONE = { throttleTimeMs: 0, errorCode: ErrorCode.NONE }
 
-/** Lets the next broker that is asked for metadata name the topic by another id. */
+/** Makes the next metadata response report a different ID for the topic. */
 async function answerWithId(cluster: FakeCluster, topicId: string): Promise<void> {
   let isAnswered = false
   cluster.script(MetadataApi, ({ request }) => {
@@ -46,7 +46,7 @@ describe('the position in a topic', () => {
       seen.push(value)
       if (value === 'c') break
       topic.topicId = topicId
-      // Some brokers of the cluster know the ids already, and others do not.
+      // Simulate a cluster in which only some brokers know the topic IDs yet.
       await answerWithId(cluster, value === 'a' ? topicId : ZERO_UUID)
       cluster.write(TOPIC, 0, value === 'a' ? 'b' : 'c')
     }
@@ -165,7 +165,7 @@ describe('the position in a topic', () => {
       ...options,
       onRecreated(partition) {
         reported.push([partition, ...seen])
-        // What a commit has been asked for belongs to the topic of that moment.
+        // A commit applies to the topic that existed when `commit` was called.
         late = consumer.commit([{ ...partition, offset: 0 }])
       },
     })
@@ -194,7 +194,7 @@ describe('the position in a topic', () => {
     log!.epoch++
     const requested = cluster.count(MetadataApi)
     await expect.poll(() => cluster.count(MetadataApi)).toBeGreaterThan(requested)
-    // The member has found its new position when it fetches from there.
+    // The offsets in the Fetch requests show when the member has found its new position.
     const partitions = (): readonly number[] =>
       cluster.seen.flatMap(({ api, request }) =>
         api === 'Fetch'
@@ -269,7 +269,7 @@ describe('a producer', () => {
     const sent: Promise<unknown>[] = []
     cluster.script(ProduceApi, async ({ request }) => {
       sent.push(producer.send({ topic: TOPIC, partition: 0, value: 'b' }))
-      // The next batch would be on its way by the time of this answer.
+      // Delay the response long enough for the producer to send the next batch, if it were going to.
       await client.admin.listTopics()
       return refuse(request)
     })
@@ -279,12 +279,12 @@ describe('a producer', () => {
   })
 })
 
-/** The answer of a broker that does not know the topic yet. */
+/** Returns the response of a broker that does not know the topic yet. */
 function refuse(request: ProduceRequest): ProduceResponse {
   return answerAll(request, (_topic, index) => produced(index, ErrorCode.UNKNOWN_TOPIC_ID))
 }
 
-/** Makes the next member one of a classic group that another member leads. */
+/** Makes the next member join a classic group as a follower. */
 function follow(cluster: FakeCluster): void {
   const protocol = { protocolType: 'consumer', protocolName: 'cooperative-sticky' }
   const joined = { ...NONE, ...protocol, generationId: 1, leader: 'other', skipAssignment: false, memberId: 'me' }

@@ -24,7 +24,7 @@ export const TOPIC = 'orders'
 export interface View {
   readonly clusterId: string
   readonly brokers: readonly number[]
-  /** How many topics have had the name. */
+  /** How many times the topic has been created under this name. */
   readonly generation: number
   readonly exists: boolean
   readonly leader: number
@@ -34,20 +34,20 @@ export interface View {
 
 /** What is wrong with a broker. */
 export interface Fault {
-  /** The metadata that it goes on answering with. */
+  /** The stale metadata that the broker keeps returning. */
   readonly view?: View
-  /** How long it takes to answer; `Infinity` for a broker that is silent. */
+  /** The broker's response delay, or `Infinity` if it never responds. */
   readonly delayMs?: number
   readonly isDown?: boolean
 }
 
 const VERSIONS = versions(new Map())
 
-/** Brokers without sockets, in virtual time. The port of a broker is its id. */
+/** Simulated brokers that run in virtual time without sockets. A broker's port equals its ID. */
 export class ModelCluster {
   view: View
   readonly faults = new Map<number, Fault>()
-  /** Ports that lead to a broker with another id. */
+  /** Maps additional ports to the ID of the broker that they reach. */
   readonly aliases = new Map<number, number>()
   /** Called after each event. */
   check: () => void = () => undefined
@@ -83,7 +83,7 @@ export class ModelCluster {
     this.view = { ...this.view, ...change }
   }
 
-  /** The cluster layer of a client with long timeouts. */
+  /** Creates a client's `Cluster` for this model, with long timeouts. */
   client(ports: readonly number[], options: Partial<ClusterOptions> = {}): Cluster {
     return new Cluster({
       world: this.world,
@@ -104,7 +104,7 @@ export class ModelCluster {
     })
   }
 
-  /** Lets time pass until the promise settles. Throws if that takes longer than this. */
+  /** Advances virtual time until the promise settles. Throws if that takes longer than `ms`. */
   async within<T>(ms: number, promise: Promise<T>): Promise<T> {
     const deadline = this.nowMs + ms
     const waiting = Symbol('waiting')
@@ -162,7 +162,7 @@ export class ModelCluster {
     return { write, destroy }
   }
 
-  /** A broker that was replaced without knowing it cannot complete the work of a leader or a coordinator. */
+  /** Builds a broker's response. A stale broker serves its old metadata, but cannot act as leader or coordinator. */
   private answer(id: number, api: Api, request: unknown): unknown {
     const view = this.faults.get(id)?.view ?? this.view
     const throttleTimeMs = 0

@@ -90,7 +90,7 @@ describe('a consumer', () => {
     const own = { transactional: true, producerId: 7, producerEpoch: 0, baseSequence: 0 }
     cluster.append(TOPIC, 0, batch(['a', 'b'], own))
     cluster.append(TOPIC, 0, encodeMarker(marker))
-    // Compaction kept one record of ten, then none of five.
+    // Simulate compaction: the first batch keeps one of its ten records, and the second none of its five.
     cluster.append(
       TOPIC,
       0,
@@ -139,7 +139,7 @@ describe('a consumer', () => {
     expect((await readAll(client.consumer(END))).map(text)).toEqual(['kept', 'plain', 'later'])
     const all = await readAll(client.consumer({ ...END, committedOnly: false }))
     expect(all.map(text)).toEqual(['aborted', 'kept', 'plain', 'later'])
-    // The records of the aborted transaction are before this offset, and its marker after it.
+    // Start between the aborted transaction's records and its marker.
     const behind = client.consumer({ assign: [{ topic: TOPIC, partition: 0, from: { offset: 3 } }], until: 'end' })
     expect((await readAll(behind)).map(text)).toEqual(['later'])
   })
@@ -317,7 +317,7 @@ describe('a consumer without an end', () => {
     }
     const requested = cluster.count(MetadataApi) - before
     expect(requested).toBeGreaterThan(0)
-    // Every 20 ms is right. A tight loop asks for each record.
+    // About one request per 20 ms is expected. A tight loop would send one per record.
     expect(requested).toBeLessThan((performance.now() - began) / 5)
   })
 
@@ -327,7 +327,7 @@ describe('a consumer without an end', () => {
     const client = cluster.client({ metadataMaxAgeMs: 50 })
     const consumer = client.consumer({ assign: [{ topic: TOPIC, from: 'latest' }], maxWaitMs: 20 })
     const reading = take(consumer, 2)
-    // A partition that is there from the beginning is read from its end.
+    // Wait until the consumer has started, because a partition that exists at the start is read from its end.
     await expect.poll(() => consumer.position[0]?.offset).toBe(0)
     topic.partitions.push({ leader: 1, epoch: 0, start: 0, batches: [] })
     cluster.append(TOPIC, 1, batch(['a', 'b']))

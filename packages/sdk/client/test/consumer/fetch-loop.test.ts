@@ -83,7 +83,7 @@ describe('a topic', () => {
       if (topic === TOPIC) orders++
       else if (offset === 0) cluster.write('refunds', 0, KILOBYTE)
       else break
-    // An answer has about 10 of the 300 orders.
+    // Each response holds about 10 of the 300 orders, so a fair consumer reaches the refund well before half of them.
     expect(orders).toBeLessThan(150)
   })
 })
@@ -103,7 +103,7 @@ describe('prefetchBytes', () => {
     const running = consumer.run({ concurrency: 50, orderBy, retry: { delayMs: 600_000 } }, handler)
     await expect.poll(() => client.metrics().bytesRead).toBeGreaterThan(0)
     await group.heartbeats(10)
-    // No record is handled, so nearly all that was read is in memory.
+    // No record has finished, so `bytesRead` approximates the memory in use.
     expect(client.metrics().bytesRead).toBeLessThan(3 * prefetchBytes)
     await consumer.close({ timeoutMs: 0 })
     await running
@@ -132,7 +132,7 @@ describe('prefetchBytes', () => {
     cluster.write(TOPIC, 1, 'other')
     cluster.time.hurry()
     await running
-    // Records that gave their memory up were fetched again.
+    // The records that were evicted from memory must have been fetched again.
     expect(handled).toEqual(['1/0', ...upTo(4_000).map((offset) => `0/${offset}`)])
   })
 })

@@ -40,17 +40,19 @@ function step(model: SchedulerModel, below: Below): void {
   else if (choice < 97) model.seek(task?.cursor.owner ?? owner)
   else if (choice < 99 && owner.state === 'reading') owner.state = 'draining'
   else if (below(2) === 0) model.replace(owner, 'lost')
-  // The next cursor often has records before the tasks of the last one end.
+  // Fetch right away, so that a new cursor often has records while the old cursor's tasks still run.
   if (choice >= 95 && below(2) === 0) model.fetch()
   for (const one of model.owners)
     if (one.state === 'draining' && model.scheduler.isDrained(one)) model.replace(one, 'released')
 }
 
-/** Runs without further changes until these partitions are read. `ends` says what becomes of a task. */
+/**
+ * Runs the model without further disruptions until these partitions are fully read. `ends` decides each task's outcome.
+ */
 function readAll(model: SchedulerModel, owners: readonly OwnedPartition[], ends: (task: Running) => void): void {
   for (let round = 0; !owners.every((owner) => model.isRead(owner)); round++) {
     if (round > 1_000) throw new Error('a healthy partition makes no progress')
-    // A few, because a record that always fails may come at once.
+    // Limit the tasks per round, because a record that always fails can be redelivered immediately.
     for (let left = 8; left > 0 && model.take(); left--) ends(model.running.at(-1) as Running)
     model.fetch()
     model.check()
@@ -88,7 +90,7 @@ function run(mode: DispatchMode, below: Below): void {
     owner.isPaused = false
     if (owner.state === 'draining') model.replace(owner, 'lost')
   }
-  // What a stuck task holds cannot be freed, and with `key` that may be a whole batch.
+  // A stuck task's memory cannot be freed, and with key order it may hold a whole batch.
   const hasCapacity = prefetchBytes >= 8_000 || (mode.order === 'partition' && mode.records === 1)
   if (hasCapacity) readBesideStuckRecord(model, mode.order === 'loop' || below(2) === 0 ? 'fails' : 'hangs')
   endAll()

@@ -9,7 +9,10 @@ type PartitionData = FetchResponse['responses'][number]['partitions'][number]
 const [LEADER, FOLLOWER] = [1, 2]
 const EMPTY = fetched(0, ErrorCode.NONE)
 
-/** A leader that refers every consumer with a rack to the follower, whatever the state of that is. */
+/**
+ * Starts a cluster whose leader redirects every consumer with a rack to the follower, even if the follower is
+ * unhealthy.
+ */
 async function startRacks() {
   const cluster = await FakeCluster.with('orders', 1, 2)
   const state = { isr: [LEADER, FOLLOWER], fault: null as PartitionData | 'close' | 'silence' | null, source: -1 }
@@ -33,7 +36,7 @@ async function startRacks() {
   )
   const consumer = cluster.client().consumer({ assign: [{ topic: 'orders' }], rack: 'b', value: text })
   const records = consumer[Symbol.asyncIterator]()
-  /** Writes a record, expects it to be the next one, and returns the broker that served it. */
+  /** Writes a record, checks that the consumer reads it next, and returns the broker that served it. */
   const read = async (value: string): Promise<number> => {
     cluster.write('orders', 0, value)
     const ticking = state.fault === null ? undefined : setInterval(() => cluster.time.skip(250), 3)

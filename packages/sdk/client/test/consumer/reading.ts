@@ -16,7 +16,7 @@ export function batch(
   )
 }
 
-/** `batches` batches of `size` records each, numbered consecutively. */
+/** Appends `batches` batches of `size` consecutively numbered records each. */
 export function fill(cluster: FakeCluster, batches: number, size: number, partition = 0): void {
   for (let at = 0; at < batches; at++) cluster.append(TOPIC, partition, batch(numbered(size, at * size)))
 }

@@ -27,17 +27,17 @@ function fill(cluster: FakeCluster, values: readonly (string | null)[], partitio
   cluster.append(TOPIC, partition, encodeBatch(records, {}))
 }
 
-/** Values such as `7:apple`: decoding them needs schema 7. */
+/** A format for values such as `7:apple`, which can be decoded only after schema 7 is loaded. */
 class Schemas implements Format<string> {
   readonly loaded = new Set<string>()
   readonly requests: string[] = []
-  /** Errors of the next requests. */
+  /** The errors with which the next schema requests fail. */
   readonly failures: Error[] = []
   /** The schema that cannot be loaded now. */
   missing: string | null = null
   /** The schema that does not exist. */
   unknown: string | null = null
-  /** How long a schema takes. */
+  /** How long it takes to load a schema. */
   latencyMs = 0
   readonly decoded: string[] = []
 
@@ -68,7 +68,7 @@ class Schemas implements Format<string> {
   }
 }
 
-/** The three ways to read records with formats. Each reads until it has so many, those that cannot be decoded included. */
+/** The three ways to consume with formats. Each reads `count` records, including undecodable ones. */
 const READERS: Record<string, (client: Client, options: Options, count: number) => Promise<(string | null)[]>> = {
   'a consumer without a group': async (client, options, count) => {
     const values: (string | null)[] = []
@@ -283,7 +283,7 @@ describe('a consumer whose program seeks while a schema is missing', () => {
     const reading = (async () => {
       for await (const { value } of consumer) if (values.push(value) === 2) break
     })()
-    // The next attempt is more than a second away then.
+    // After five failures, the backoff is longer than a second.
     await expect.poll(() => reports.events.length, { timeout: 20_000 }).toBe(5)
     await consumer.seek({ topic: TOPIC, partition: 0 }, { offset: 2 })
     await within(800, reading)

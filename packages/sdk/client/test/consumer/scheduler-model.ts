@@ -8,7 +8,7 @@ const TOPIC = 'orders'
 const KEYS = [null, 'a', 'a', 'b', 'c', 'd']
 const MAX_RECORDS = 5
 const MAX_VALUE_BYTES = 300
-/** No record and no batch is larger, in the log or in memory. */
+/** Upper bounds for the size of a record and of a batch, both in the log and in memory. */
 const RECORD_BYTES = MAX_VALUE_BYTES + 50
 const BATCH_BYTES = MAX_RECORDS * RECORD_BYTES
 
@@ -18,14 +18,14 @@ interface Log {
   readonly keys: Map<number, string | null>
 }
 
-/** What the program knows about a cursor. */
+/** The simulated application's view of a cursor. */
 interface Known {
   /** The offsets of the records that are not done, in order. */
   readonly open: Set<number>
-  /** When those that were handed out may come again: never, unless they have failed. */
+  /** When each dispatched offset may be redelivered, which is never unless it has failed. */
   readonly dueMs: Map<number, number>
   handled: number
-  /** The highest offset that was handed out, or that of a seek back from there. */
+  /** The highest offset dispatched so far. A backward seek lowers it. */
   highest: number
 }
 
@@ -40,7 +40,7 @@ export interface ModelShape {
   readonly prefetchBytes: number
 }
 
-/** Plays the broker and the program for a scheduler, and throws as soon as that violates an invariant. */
+/** Simulates the broker and the application around a scheduler, and throws when the scheduler violates an invariant. */
 export class SchedulerModel {
   readonly scheduler: Scheduler
   readonly owners: OwnedPartition[]
@@ -50,7 +50,7 @@ export class SchedulerModel {
   private readonly below: (count: number) => number
   private readonly logs: readonly Log[]
   private readonly known = new Map<Cursor, Known>()
-  /** Running tasks whose results no longer count, because their records come again. */
+  /** Running tasks whose results are ignored, because their records will be redelivered. */
   private readonly rewound = new Set<Running>()
   private readonly sought = new Set<Running>()
   private underWay: { readonly cursor: Cursor; readonly from: number; readonly bytes: Uint8Array }[] = []
@@ -69,7 +69,7 @@ export class SchedulerModel {
     return this.of(cursor).open.size === 0 && cursor.queue.handled === this.logOf(cursor).batches.at(-1)?.next
   }
 
-  /** Sends a request if none is under way. The broker fills it in order, with at least one batch. */
+  /** Sends a fetch unless one is in flight. The broker fills the response in request order, with at least one batch. */
   ask(): void {
     const { scheduler, nowMs } = this
     const all = this.owners.map(({ cursor }) => cursor)
@@ -106,7 +106,7 @@ export class SchedulerModel {
     this.answer()
   }
 
-  /** False if the program is busy or gets nothing. */
+  /** Starts the next task. Returns false if the application is busy or no task is available. */
   take(): boolean {
     if (this.running.length >= (this.shape.mode.order === 'loop' ? 1 : 4)) return false
     const task = this.scheduler.take(this.nowMs)
@@ -114,7 +114,7 @@ export class SchedulerModel {
     return task !== null
   }
 
-  /** A loop asks for the record after that of its task. */
+  /** Simulates a loop that requests the record after its current one. */
   advance(task: Running): void {
     const { order, records } = this.shape.mode
     if (order !== 'loop' || records > 1 || !this.scheduler.advance(task)) return this.end(task)
@@ -123,7 +123,7 @@ export class SchedulerModel {
     this.begin(task)
   }
 
-  /** With `dueMs` the task has failed. */
+  /** Ends a task. A non-null `dueMs` means that it failed and is retried at that time. */
   end(task: Running, dueMs: number | null = null): void {
     const known = this.of(task.cursor)
     for (const offset of this.rewound.has(task) ? [] : task.offsets)
@@ -157,7 +157,7 @@ export class SchedulerModel {
       if (task.cursor === cursor && (task.offsets[0] as number) >= from) this.rewound.add(task)
   }
 
-  /** The partition goes, and comes back as a new one. */
+  /** Releases or loses a partition, and then assigns it again. */
   replace(owner: OwnedPartition, state: 'released' | 'lost'): void {
     if (state === 'released' && !owner.isPaused) this.checkDrained(owner.cursor)
     owner.end(state)
@@ -171,7 +171,7 @@ export class SchedulerModel {
     assert(bytes === queues.reduce((sum, queue) => sum + queue.bytes, 0), 'the budget is the sum of the live queues')
     assert(openBytes >= 0 && openBytes <= bytes, 'open records are a part of the budget')
     assert(openBytes <= 0.75 * prefetchBytes + RECORD_BYTES + BATCH_BYTES, 'open records stay within their limit')
-    // Records take a little more memory than their batches.
+    // Allow some slack, because decoded records use slightly more memory than their batches.
     assert(bytes <= 1.15 * prefetchBytes + RECORD_BYTES + BATCH_BYTES, 'the memory stays within prefetchBytes')
     for (const { cursor } of this.owners) this.checkPosition(cursor)
   }
@@ -222,7 +222,7 @@ export class SchedulerModel {
     assert(isAtLimit || !cursor.queue.hasMore, 'a batch has all records that have arrived, up to its limits')
   }
 
-  /** Tasks of earlier cursors count, too. */
+  /** Checks the ordering guarantee against all running tasks, including those of earlier cursors. */
   private checkOrder({ cursor, offsets, key }: Running): void {
     const isByKey = this.shape.mode.order === 'key'
     if (isByKey && key === null) return
@@ -263,7 +263,7 @@ export class SchedulerModel {
     )
   }
 
-  /** Compaction has left some batches empty, and has removed the last records of others. */
+  /** Generates a compacted log, in which some batches are empty and others lack their last records. */
   private randomLog(): Log {
     const { below } = this
     const log: Log = { batches: [], keys: new Map() }

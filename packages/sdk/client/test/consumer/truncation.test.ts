@@ -11,7 +11,10 @@ import { batch, TOPIC } from './reading.ts'
 const PARTITION_KEY = `${TOPIC}/0`
 const READER = { value: text, maxWaitMs: 20 }
 
-/** The only partition of a fake cluster, with a record in each batch. Its leader compares the epoch of a fetch with its log (KIP-320). */
+/**
+ * A fake cluster's only partition, with one record per batch. Its leader checks each fetch's epoch for divergence
+ * (KIP-320).
+ */
 class EpochLog {
   private readonly cluster: FakeCluster
   private readonly log: FakePartition
@@ -22,7 +25,7 @@ class EpochLog {
     cluster.script(FetchApi, ({ request }) => this.diverging(request) ?? 'pass', Number.POSITIVE_INFINITY)
   }
 
-  /** A new leader has only the first `kept` records, and appends others. */
+  /** Elects a new leader that has only the first `kept` records, and then appends `values`. */
   elect(kept: number, ...values: readonly string[]): this {
     this.log.batches.length = kept
     this.log.epoch++
@@ -46,7 +49,7 @@ class EpochLog {
   }
 }
 
-/** What a new member of the group reads, up to this value. */
+/** Starts a new group member, and returns the values that it reads up to `last`. */
 async function readInGroup(client: Client, last: string, options: object = {}): Promise<(string | null)[]> {
   const consumer = client.consumer({ group: 'billing', topics: [TOPIC], ...READER, ...options })
   const seen: (string | null)[] = []
@@ -107,7 +110,7 @@ describe('a group', () => {
     const log = new EpochLog(cluster).elect(0, 'kept', 'lost 1', 'lost 2').elect(3)
     const group = ScriptedGroup.on(cluster)
     await readInGroup(cluster.client(), 'lost 2')
-    // That of the last record, not that of the present leader.
+    // The committed epoch is the last record's, not the current leader's.
     expect([group.committed.get(PARTITION_KEY), group.leaderEpochs.get(PARTITION_KEY)]).toEqual([3, 1])
     log.elect(1, 'new 1', 'new 2', 'new 3')
     expect(await readInGroup(cluster.client(), 'new 3')).toEqual(['new 1', 'new 2', 'new 3'])

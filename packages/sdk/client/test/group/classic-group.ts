@@ -15,14 +15,14 @@ const MEMBER = 'only'
 /** Coordinates a classic group on the first broker of a fake cluster. Its only running member is the leader. */
 export class ClassicGroup {
   readonly committed = new Map<number, number>()
-  /** Members that exist only for the leader, with their subscriptions. */
+  /** Fake members that are reported to the leader, with their subscriptions. */
   readonly others = new Map<string, Uint8Array>()
   /** The assignment of each member in the present generation. */
   readonly assigned = new Map<string, Uint8Array>()
   generation = 0
-  /** Asks the member to join again with its next heartbeat. */
+  /** If set, the next heartbeat response tells the member to rejoin. */
   isRebalancing = false
-  /** The answer to JoinGroup waits for this. */
+  /** JoinGroup responses are delayed until this promise resolves. */
   joined: Promise<void> = Promise.resolve()
 
   static on(cluster: FakeCluster): ClassicGroup {

@@ -7,7 +7,7 @@ import { answerOffsets, ScriptedGroup } from './scripted-group.ts'
 
 const TOPIC = 'orders'
 
-/** Lets a transaction be about to commit offsets for some partitions. The others have the committed offset 0. */
+/** Reports a pending transactional commit for some partitions, and the committed offset 0 for the rest. */
 function commitSoon(cluster: FakeCluster, isUnstable: (partition: number) => boolean): void {
   const unstable = { committedOffset: -1, errorCode: ErrorCode.UNSTABLE_OFFSET_COMMIT }
   const stable = { committedOffset: 0, errorCode: ErrorCode.NONE }
@@ -54,7 +54,7 @@ describe('a partition whose offset a transaction is about to commit', () => {
     await expect.poll(() => cluster.count(OffsetFetchApi)).toBeGreaterThan(requested + 1)
     isOpen = false
     await expect.poll(() => seen.length).toBe(2)
-    // Two starts of the same partition do not end at the same time.
+    // Wait for several fetches, so that a duplicate start of the partition would have time to show.
     const fetches = cluster.count(FetchApi)
     await expect.poll(() => cluster.count(FetchApi)).toBeGreaterThan(fetches + 15)
     cluster.write(TOPIC, 0, 'c')

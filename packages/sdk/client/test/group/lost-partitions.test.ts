@@ -8,7 +8,7 @@ const TOPIC = 'orders'
 const MEMBER = { group: 'billing', topics: [TOPIC], commitIntervalMs: 10, maxWaitMs: 20 }
 const PARTITION = { topic: TOPIC, partition: 0 }
 
-/** Fences the member. Another one then commits offset 2. */
+/** Fences the member, and simulates another member committing offset 2. */
 async function lose(group: ScriptedGroup, consumer: GroupConsumer): Promise<void> {
   group.assign([])
   group.refusal = ErrorCode.FENCED_MEMBER_EPOCH

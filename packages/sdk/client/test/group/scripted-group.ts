@@ -15,23 +15,26 @@ interface TopicKey {
   readonly topicId: string
 }
 
-/** Coordinates groups on the first broker of a fake cluster (KIP-848). Every member gets all partitions of its topics, until `assigned` says less. */
+/**
+ * A KIP-848 group coordinator on a fake cluster's first broker. Each member gets all partitions of its topics, unless
+ * `assigned` restricts them.
+ */
 export class ScriptedGroup {
-  /** By `topic/partition`. */
+  /** The committed offsets, keyed by `topic/partition`. */
   readonly committed = new Map<string, number>()
-  /** What was committed with the offsets. */
+  /** The metadata committed with each offset. */
   readonly metadata = new Map<string, string | null>()
   readonly leaderEpochs = new Map<string, number>()
   /** The partitions of every topic that members get; null for all. */
   assigned: readonly number[] | null = null
   /** Heartbeats are refused with this error until the member joins again. */
   refusal: ErrorCode = ErrorCode.NONE
-  /** Heartbeats get no answer. */
+  /** If set, heartbeats get no response. */
   isSilent = false
-  /** The next heartbeat is handled, and its answer is lost. */
+  /** If set, the next heartbeat is processed, but its response is lost. */
   losesAnswer = false
   private readonly cluster: FakeCluster
-  /** The epoch whose assignment was sent to a member. */
+  /** The epoch of the last assignment sent to each member. */
   private readonly reported = new Map<string, number>()
   private readonly awaited = new Map<() => void, number>()
   private beats = 0
@@ -95,20 +98,20 @@ export class ScriptedGroup {
     )
   }
 
-  /** Gives the members other partitions with their next heartbeat. */
+  /** Changes the assignment, which members receive with their next heartbeat. */
   assign(partitions: readonly number[]): void {
     this.assigned = partitions
     this.epoch++
   }
 
-  /** Resolves after so many further heartbeats: time for a member to do what it should not. */
+  /** Waits for `count` more heartbeats, to give a member time to misbehave. */
   async heartbeats(count: number): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<void>()
     this.awaited.set(resolve, this.beats + count)
     await promise
   }
 
-  /** Later versions name topics by their ids; null for those that do not exist. */
+  /** Returns the name of a topic that a request identifies by name or ID, or null if the ID is unknown. */
   private nameOf({ name, topicId }: TopicKey): string | null {
     if (name !== '') return name
     return [...this.cluster.topics].find(([, topic]) => topic.topicId === topicId)?.[0] ?? null
@@ -121,7 +124,7 @@ export class ScriptedGroup {
     if (memberEpoch === 0) this.refusal = ErrorCode.NONE
     const { refusal } = this
     this.topics = subscribedTopicNames ?? this.topics
-    // As Kafka does: an assignment is sent once, and to a member that sends everything.
+    // Like Kafka, send an assignment only once, unless the member sends a full heartbeat.
     const isFull = subscribedTopicNames !== null && topicPartitions !== null && rebalanceTimeoutMs !== -1
     const isNew =
       (isFull || this.reported.get(memberId) !== this.epoch) && memberEpoch >= 0 && refusal === ErrorCode.NONE
@@ -146,7 +149,7 @@ export class ScriptedGroup {
   }
 }
 
-/** An answer for every partition of an OffsetFetch request. */
+/** Builds an OffsetFetch response by calling `answer` for every partition of the request. */
 export function answerOffsets(
   { groups }: OffsetFetchRequest,
   answer: (

@@ -7,7 +7,7 @@ import { batch, TOPIC } from '../consumer/reading.ts'
 import { FakeCluster } from '../fake-cluster.ts'
 import { ScriptedGroup } from './scripted-group.ts'
 
-/** A time that no test outlives. */
+/** A duration longer than any test. */
 const NEVER_MS = 600_000
 const MEMBER = { group: 'billing', topics: [TOPIC], commitIntervalMs: NEVER_MS }
 
@@ -21,7 +21,7 @@ function writeInTransaction(cluster: FakeCluster, values: readonly string[]): vo
 interface Overtaken {
   readonly consumer: GroupConsumer
   readonly handled: readonly number[]
-  /** Ends the first record, and waits for the end of the run. */
+  /** Lets the first record's handler finish, and waits for the run to end. */
   finish(): Promise<void>
 }
 

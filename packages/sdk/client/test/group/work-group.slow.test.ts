@@ -6,14 +6,17 @@ import type { WorkGroup } from '../../src/index.ts'
 import { FakeCluster } from '../fake-cluster.ts'
 import { within } from '../promises.ts'
 
-/** It does not expire by itself, because the wall clock stands still. But it is also the real timeout of a heartbeat request. */
+/**
+ * The session timeout. The wall clock is frozen, so the session never expires by itself, but this is also the real
+ * timeout of heartbeat requests.
+ */
 const SESSION_MS = 1_000
 const ALWAYS = Number.POSITIVE_INFINITY
 
 let cluster: FakeCluster
-/** JoinGroup waits for other members. */
+/** If set, JoinGroup blocks as if it were waiting for other members. */
 let isWaiting: boolean
-/** Heartbeats get no answer. */
+/** If set, heartbeats get no response. */
 let isSilent: boolean
 let parts: string[]
 let group: WorkGroup
@@ -47,17 +50,18 @@ function coordinate(): void {
   cluster.script(LeaveGroupApi, () => ({ throttleTimeMs: 0, errorCode: 0, members: [] }), ALWAYS)
 }
 
-/** Lets this time pass on the wall clock alone. */
+/** Advances only the wall clock. */
 function pass(ms: number): void {
   vi.setSystemTime(Date.now() + ms)
 }
 
-/** Lets twice the session pass, with answered heartbeats in between. */
+/** Advances the clock by two session timeouts, with successful heartbeats in between. */
 async function passWithHeartbeats(): Promise<void> {
   for (let time = 0; time < 8; time++) {
     const before = cluster.count(HeartbeatApi)
     pass(SESSION_MS / 4)
-    // One may be on its way already, and the next one is answered when another one arrives.
+    // Wait for three heartbeats: the first may predate the clock change, and the third shows that the second was
+    // answered.
     await expect.poll(() => cluster.count(HeartbeatApi), { interval: 5 }).toBeGreaterThan(before + 2)
   }
 }
@@ -163,7 +167,7 @@ describe('a member of a work group', () => {
     cluster.forgetScripts()
     const loading = { throttleTimeMs: 0, errorCode: ErrorCode.COORDINATOR_LOAD_IN_PROGRESS, members: [] }
     cluster.script(LeaveGroupApi, () => loading, ALWAYS)
-    // A heartbeat may be in flight, and LeaveGroup waits behind it.
+    // Keep answering heartbeats, because LeaveGroup may be queued behind one.
     coordinate()
     const closed = group.close()
     await expect.poll(() => cluster.count(LeaveGroupApi)).toBeGreaterThan(0)

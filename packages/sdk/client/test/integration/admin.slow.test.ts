@@ -322,7 +322,7 @@ describe('the cluster', () => {
   })
 
   it('lists transactions', async () => {
-    // Other test files have open transactions in the same cluster.
+    // Filter by age, because other test files have open transactions in the same cluster.
     expect(await admin.transactions.list({ states: ['Ongoing'], openForMs: 3_600_000 })).toEqual([])
     expect(await codesOf(admin.transactions.describe([newName()]))).toEqual(['TRANSACTIONAL_ID_NOT_FOUND'])
   })

@@ -40,7 +40,7 @@ async function recordsOf(topic: string, { committedOnly = true } = {}): Promise<
 const valuesOf = async (topic: string): Promise<string[]> =>
   (await recordsOf(topic)).map(({ value }) => Buffer.from(value ?? []).toString())
 
-/** A topic, and a dead letter topic with these values from it. */
+/** Creates an origin topic, and a dead letter topic with these values as its dead letters. */
 async function failed(values: readonly string[], configs = {}): Promise<{ origin: string; dead: string }> {
   const [origin, dead] = [await newTopic(1, configs), await newTopic()]
   await client.producer().sendAll(values.map((value) => letter(dead, origin, value)))
@@ -173,7 +173,7 @@ test('aborted dead letters, and those that arrive during a run, are not sent', a
 test('a recreated dead letter topic may be a copy whatever its timestamps say, until its old progress is deleted', async () => {
   const { origin, dead } = await failed(['old'])
   await deadLetters.sendBack(dead, { origin })
-  // A copy has later timestamps than the last run if it was stamped again, or if the clock of that run was behind.
+  // A copy's timestamps can be later than the last run, if they were reassigned or that run's clock was behind.
   for (const timestamp of [Date.now() - 600_000, Date.now() + 600_000]) {
     await admin.deleteTopic(dead)
     await admin.createTopic({ name: dead, partitions: 1 })
@@ -186,7 +186,10 @@ test('a recreated dead letter topic may be a copy whatever its timestamps say, u
   expect(await valuesOf(origin)).toEqual(['old', 'new'])
 })
 
-/** A cluster with what a migration leaves of two dead letters that were sent back, if the copy of their topic ended at `end`. It then gets a new one. */
+/**
+ * Builds a cluster in which two dead letters were sent back, and their topic was then migrated up to offset `end`. One
+ * new dead letter follows.
+ */
 async function migrated(end: number): Promise<TestCluster> {
   const own = await createTestCluster({ acls: [], properties: QUICK_COORDINATORS, topics: { jobs: {}, old: {} } })
   const { client: root } = own
@@ -257,7 +260,7 @@ test('a record for which a stream wrote a dead letter per error, as earlier rele
   }
   const errors = ['left', 'right', 'right']
   const letters = errors.flatMap((error) => [ofStream('a', 0, error), ofStream('b', 1, error)])
-  // The origin was recreated, so this is another record.
+  // The origin topic was recreated, so the same offset now refers to a different record.
   await client.producer().sendAll([...letters, ofStream('c', 0, 'left')])
   for (const dryRun of [true, false])
     expect(await deadLetters.sendBack(dead, { origin, cause: 'right', dryRun })).toMatchObject({
@@ -366,7 +369,10 @@ test('a run that another one overtakes after its scan sends nothing twice', asyn
   expect(await valuesOf(origin)).toEqual(['a', 'b'])
 })
 
-/** Sends back with a client whose connections are gone for good after this many requests, as if its process was killed. */
+/**
+ * Sends dead letters back with a client that permanently loses its connections after `requests` requests, as if it were
+ * killed.
+ */
 async function sendBackUntilKilled(requests: number, dead: string, options: SendBackOptions): Promise<unknown> {
   const killed = Promise.withResolvers<void>()
   let left = requests
@@ -411,7 +417,7 @@ test.for([1, 2, 3])(
     const producer = client.producer()
     const written: { value: string; origin: string; cause: string }[] = []
     let total = 0
-    /** The model: dead letters that a complete run has selected, and those that any run has. */
+    /** The model: `due` holds the dead letters selected by a completed run, and `allowed` those selected by any run. */
     const [due, allowed] = [new Set<string>(), new Set<string>()]
 
     const write = (): Promise<unknown> => {
@@ -444,7 +450,7 @@ test.for([1, 2, 3])(
     const delivered = async (): Promise<string[]> => (await Promise.all(origins.map(valuesOf))).flat()
 
     const transactionalId = `${dead}.sent-back.${(await admin.describeTopic(dead)).topicId}`
-    // Stands in for the timeout of a transaction that a killed run has left open.
+    // Fencing simulates the timeout of a transaction that a killed run left open.
     const expire = (): Promise<unknown> => admin.transactions.fenceProducers([transactionalId])
     for (let round = 0; round < 8; round++) {
       await Promise.all(Array.from({ length: 5 + below(20) }, write))

@@ -1,4 +1,4 @@
-// Denials that the table of `missing-acls.slow.test.ts` does not reach.
+// Tests authorization failures that `missing-acls.slow.test.ts` does not cover.
 import { setTimeout as sleep } from 'node:timers/promises'
 import {
   type Admin,
@@ -23,7 +23,10 @@ const LONG_WAIT = { timeout: 60_000 }
 
 let users = 0
 
-/** A new user with `read` on a new topic and on a group, which both have its name. The topic has one record. */
+/**
+ * Creates a user with `read` permission on a new topic and a group, both named after the user. The topic has one
+ * record.
+ */
 async function reader(
   options: Partial<ConnectionOptions> = {},
 ): Promise<{ name: string; client: Client; warnings: string[] }> {
@@ -212,10 +215,10 @@ test('no worker fetches before the leader knows where its group starts', async (
   const leader = (controller % 3) + 1
   await own.client.admin.createTopic({ name: 'jobs', assignments: [[leader]] })
   await own.send('jobs', [{ value: 'older than the group' }])
-  // Creates the internal topics.
+  // This call creates the internal topics.
   await own.client.admin.shareGroups.alterOffsets('earlier', [{ topic: 'jobs', partition: 0, offset: 0 }])
   await own.inSync(undefined, { timeoutMs: 60_000 })
-  // Several, because a group needs coordinators that the leader can reach.
+  // Use several groups, so that some have coordinators that the leader can still reach.
   const groups = Array.from({ length: 9 }, (_, at) => `workers-${at}`)
   const served = new Set<string>()
   await using client = createClientIn(PROCESS, {

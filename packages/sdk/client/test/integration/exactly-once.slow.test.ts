@@ -61,7 +61,7 @@ describe('a transaction', () => {
     const slow = producer.transaction(async (tx) => {
       await tx.send({ topic, value: 'slow' })
       await sleep(1_100)
-      // The cluster looks for such transactions every ten seconds.
+      // The cluster checks for timed-out transactions every ten seconds.
       await cluster?.advance('10s')
       await expect.poll(state).toBe('CompleteAbort')
     })
@@ -72,7 +72,7 @@ describe('a transaction', () => {
   })
 })
 
-/** Copies a topic in transactions, as a process that is started again whenever it ends. The faults begin at the given numbers of records. */
+/** Copies a topic in transactions, restarting whenever it stops. Faults are injected at the given record counts. */
 class Copy {
   readonly errors: string[] = []
   private readonly from: { readonly input: string; readonly output: string }
@@ -90,7 +90,6 @@ class Copy {
     return this.faults.size
   }
 
-  /** Runs until `stop`. */
   async run(transactionalId: string): Promise<void> {
     while (!this.isDone) {
       const own = createClient({ ...connection, metadataMaxAgeMs: 1_000 })
@@ -143,7 +142,7 @@ describe('a copy of a topic by two instances', () => {
     faults: ReadonlyMap<number, (instance: Instance) => unknown>,
   ): Promise<{ readonly errors: readonly string[]; readonly values: readonly string[] }> {
     const [input, output] = [await newTopic(4), await newTopic(3)]
-    // Small batches, because each is copied in a transaction.
+    // Use small batches to get many transactions, one per batch.
     await client
       .producer({ maxBatchBytes: 1_000 })
       .sendAll(VALUES.map((value) => ({ topic: input, key: value, value })))

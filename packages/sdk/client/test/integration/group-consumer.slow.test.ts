@@ -14,21 +14,21 @@ async function newTopic(partitions: number, records = 0): Promise<string> {
   return name
 }
 
-/** Values are numbers; the key is the number modulo ten. */
+/** Produces a range of numbers, each keyed by its value modulo ten. */
 async function produce(topic: string, from: number, to: number): Promise<void> {
   const numbers = Array.from({ length: to - from }, (_, at) => from + at)
   if (to > from)
     await client.producer().sendAll(numbers.map((number) => ({ topic, key: `${number % 10}`, value: `${number}` })))
 }
 
-/** Reads until so many records were handled, and leaves the loop when the next one is asked for. */
+/** Consumes `count` records. The loop ends only when it requests the next record. */
 async function take(options: GroupConsumerOptions, count: number): Promise<number[]> {
   const consumer = client.consumer(options)
   const numbers: number[] = []
   for await (const record of consumer) {
     if (numbers.length === count) break
     numbers.push(Number(utf8(record.value)))
-    // The record that is under way when the loop ends does not count as handled.
+    // Close instead of breaking, because a `break` would leave the current record unhandled.
     if (numbers.length === count) void consumer.close()
   }
   return numbers

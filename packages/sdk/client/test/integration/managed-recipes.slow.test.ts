@@ -16,7 +16,7 @@ it.each([
   await using cluster = await createTestCluster({ ...options, users: { [user]: 'PASSWORD' }, topics: { orders: {} } })
   const recipe = parseProperties(/```properties\n(.*?)```/s.exec(PAGE.split(`## ${service}`)[1] ?? '')?.[1] ?? '')
   expect(recipe).not.toEqual([])
-  // The address and the CA are the cluster's. So is the access key for IAM, because default credentials would query a metadata server.
+  // Use the test cluster's address, CA and IAM access key. Default AWS credentials would query a metadata server.
   const local = Object.entries(cluster.login(user).clientProperties).filter(
     ([key]) => /^(bootstrap|ssl)\./.test(key) || (key === 'sasl.jaas.config' && service === 'Amazon MSK'),
   )

@@ -1,5 +1,5 @@
-// Each kind of client runs with its row of the table of ACLs, less one ACL. It must name exactly that ACL, and must skip no record once the printed
-// command was run and, if it has stopped, it was restarted.
+// Runs each kind of client with its documented ACLs minus one. The client must report exactly the missing ACL. After
+// the suggested command is run (and the client restarted, if it stopped), no record may be skipped.
 import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
 import {
@@ -157,7 +157,7 @@ class Supervisor implements AsyncDisposable {
   }
 }
 
-/** The ACL that the command in a message adds. */
+/** Parses the ACL from the command that an error message suggests. */
 function printedAcl(message: string): NewAcl {
   expect(message).toMatch(COMMAND)
   const [, user, resourceType, resourceName, operation] = COMMAND.exec(message) ?? []
@@ -183,7 +183,7 @@ describe.each(Object.entries(SCENARIOS))('%s', (_, { application, run }) => {
     resourceName,
     at,
   }))
-  // These are used only when the application first starts.
+  // Exclude `create` and `alter-configs`, which are used only when the application first starts.
   const whileRunning = row.filter(({ operation }) => operation !== 'create' && operation !== 'alter-configs')
   const all = [
     ...row.map((acl) => ({ ...acl, when: 'from the start' })),

@@ -2,7 +2,7 @@ import { createTestCluster, type TestCluster } from '../../../../node/testing/sr
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { FEW_PARTITIONS } from '../../../../node/testing/test/quick-groups.ts'
 
-/** A member that has read a record when its process is paused, and the reasons of its rebalances. */
+/** Returns a group member whose process was paused after it read a record, along with its rebalance reasons. */
 async function afterStandstill({ client }: TestCluster) {
   const reasons: string[] = []
   const consumer = client.consumer({

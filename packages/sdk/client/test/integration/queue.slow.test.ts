@@ -48,7 +48,7 @@ test.concurrent('a worker waits for a topic that matches its pattern, and follow
   const values: (string | null)[] = []
   const queue = client.queue({ group: newName(), topics: [new RegExp(topic)], value: text })
   const running = queue.run(({ value }) => void values.push(value))
-  // The worker sends nothing while it waits, so there is no state to wait for.
+  // Sleep, because a waiting worker sends nothing that the test could poll for.
   await Promise.race([running, new Promise((resolve) => setTimeout(resolve, 500))])
   for (const value of ['first', 'second']) {
     await client.admin.createTopic({ name: topic, partitions: 1 })

@@ -100,7 +100,7 @@ describe('the client against a cluster', () => {
       for await (const { value } of consumer) values.push(text(value))
       return { values, end: consumer.position[0]?.offset }
     }
-    // The producer has its answer before the markers are written.
+    // Poll, because the producer gets its response before the markers are written.
     await expect.poll(read).toEqual({ values: ['commit', 'commit'], end: 8 })
   })
 

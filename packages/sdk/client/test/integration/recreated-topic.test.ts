@@ -27,7 +27,7 @@ test.each(['consumer', 'classic'] as const)(
     await admin.deleteTopic('orders')
     await admin.createTopic({ name: 'orders', partitions: 1 })
     await cluster.send('orders', fresh)
-    // Heartbeats tell the member that the group takes the partition of the deleted topic away.
+    // Wait for a few heartbeats, through which the member learns that the deleted topic's partition is revoked.
     const heartbeats = (): number => client.metrics().requests.find(({ api }) => api.endsWith('Heartbeat'))?.count ?? 0
     const before = heartbeats()
     await expect.poll(heartbeats).toBeGreaterThan(before + 2)

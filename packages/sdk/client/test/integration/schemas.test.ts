@@ -30,7 +30,7 @@ function formats(url: string): Record<string, Format<Order>> {
   }
 }
 
-/** Reads so many records of a topic in a new group. */
+/** Reads `count` records of a topic in a new group. */
 async function read<V>(topic: string, count: number, value: Format<V>): Promise<(V | null)[]> {
   const values: (V | null)[] = []
   await using consumer = client.consumer({ group: target.newName(), topics: [topic], value })

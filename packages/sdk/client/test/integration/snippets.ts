@@ -5,11 +5,11 @@ import { runInThisContext } from 'node:vm'
 const DOCS = new URL('../../../../../docs/', import.meta.url)
 
 export interface SnippetContext {
-  /** What the example uses, also what it imports. */
+  /** The variables available to the example, including its imports. */
   readonly scope: Readonly<Record<string, unknown>>
-  /** Other texts for some of the example, so that it reads a topic of the test. */
+  /** Text replacements in the example, such as the name of the test's topic. */
   readonly texts?: Readonly<Record<string, string>>
-  /** Names of the example whose values are returned. */
+  /** The example's variables whose values are returned. */
   readonly results?: readonly string[]
 }
 

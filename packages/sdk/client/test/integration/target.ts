@@ -11,7 +11,7 @@ let made = 0
 export interface Target {
   readonly connection: ConnectionOptions
   readonly client: Client
-  /** Null for a cluster that was named: its nodes can't be killed. */
+  /** The in-process cluster, or null for an external cluster, whose nodes cannot be killed. */
   readonly cluster: TestCluster | null
   /** Creates a topic that no other test uses, and deletes it at the end. */
   newTopic(partitions?: number, configs?: Readonly<Record<string, string>>): Promise<string>
@@ -19,7 +19,7 @@ export interface Target {
   newName(): string
 }
 
-/** Call it at the top of a test file: `const target = await connectTarget()`. */
+/** Connects to the cluster under test. Call it at the top of a test file: `const target = await connectTarget()`. */
 export async function connectTarget(options: Omit<ClientOptions, 'bootstrap'> = {}): Promise<Target> {
   const cluster = given === null ? await createTestCluster({ nodes: 3, properties: QUICK_COORDINATORS }) : null
   const connection = cluster?.connection ?? { bootstrap: given ?? [] }

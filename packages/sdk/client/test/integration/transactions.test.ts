@@ -1,4 +1,4 @@
-// Transactions of kafkajs, which uses the old version of the protocol, and what readers of committed records see.
+// Tests what `read_committed` consumers see of kafkajs's transactions, which use the old transaction protocol.
 import type { Producer } from 'kafkajs'
 import { afterAll, describe, expect, test } from 'vitest'
 import { connectTarget } from './target.ts'
@@ -67,14 +67,15 @@ describe('a transaction', () => {
   test('commits the offsets of a group together with its records, or neither', async () => {
     const topic = await newTopic(1)
     const group = newName()
-    // The first use of a group creates the topic for its offsets, and kafkajs gives up meanwhile.
+    // Create the offsets topic first, because kafkajs gives up while it is being created.
     await client.admin.groups.alterOffsets(group, [{ topic, partition: 0, offset: 1 }])
     const committed = async (): Promise<number | undefined> => (await client.admin.groups.offsets(group))[0]?.offset
     for (const [offset, commit] of [
       ['5', false],
       ['7', true],
     ] as const) {
-      // Another transactional id each time: Kafka's broker refuses offsets while the end of the transaction before is under way, and kafkajs gives up.
+      // Use a new transactional ID each time. Kafka rejects offsets while the previous transaction is completing, and
+      // kafkajs does not retry.
       const transaction = await (await transactionalProducer()).transaction()
       await transaction.sendOffsets({
         consumerGroupId: group,

@@ -21,7 +21,7 @@ test('a member reads all records of the new leader, although these have passed i
   const seen: (string | null)[] = []
   const running = consumer.run(({ value }) => void seen.push(value))
   await expect.poll(() => seen).toHaveLength(3)
-  // Otherwise the consumer may see the shorter log before it grows.
+  // Pause the consumer, or it may see the new leader's shorter log before that grows again.
   consumer.pause(topicPartition)
   cluster.kill(4)
   await cluster.start(5)

@@ -21,7 +21,10 @@ interface Member {
 
 const nameOf = ({ work, part }: WorkPart): string => `${work}-${part}`
 
-/** `running` has what all members do. A part that two of them do at once breaks the promise of the group. */
+/**
+ * Adds a member to the work group. `running` tracks the parts of all members, to detect a part that runs on two at
+ * once.
+ */
 function join(
   group: string,
   running: Set<string>,

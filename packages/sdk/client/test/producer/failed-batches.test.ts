@@ -34,7 +34,7 @@ describe('a producer whose batch is refused', () => {
     Object.assign(topic.partitions[0] as object, { leader: 2, epoch: 1 })
     await sendNumbered(producer, 1, 1)
     expect(cluster.values(TOPIC)).toEqual(numbered(2))
-    // The old leader is asked again if the backoff ends before the metadata has arrived.
+    // The old leader is retried if the backoff ends before the new metadata arrives.
     const requested = cluster.seen.filter(({ api }) => api === ProduceApi.name).map(({ broker }) => broker)
     expect(requested.join('')).toMatch(/^11+2$/)
   })
@@ -225,7 +225,7 @@ describe('a producer whose answers were lost', () => {
       else Object.assign(cluster.partition(TOPIC, 0), { leader: 2, epoch: 1 })
       await client.admin.partitionOffsets([{ topic: TOPIC, partition: 0 }], 'latest')
       const logs = new SequencedLogs(cluster)
-      // The broker begins to lead between two requests.
+      // The broker becomes the leader between the first and the second request.
       cluster.script(ProduceApi, (requested) => sleep(20, refusing(ErrorCode.NOT_LEADER_OR_FOLLOWER)(requested)))
       cluster.script(ProduceApi, ({ request }) => {
         logs.produce(request)

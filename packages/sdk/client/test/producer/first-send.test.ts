@@ -6,7 +6,10 @@ import { ShareModel } from '../queue/share-model.ts'
 
 const RECORD = { topic: TOPIC, partition: 0, value: 'x' }
 
-/** This mechanism has two messages like SCRAM, whose key derivation on another thread virtual time would not await. */
+/**
+ * A stand-in for SCRAM with two messages. Real SCRAM derives its key on another thread, which virtual time would not
+ * wait for.
+ */
 const sasl = customSasl({
   mechanism: 'TWO-STEP',
   async *exchange() {
@@ -94,7 +97,7 @@ class Entity {
   }
 }
 
-/** Its getter has another result at each call, like one that reads the clock. */
+/** A value whose getter returns a different result on each call, as if it read the clock. */
 class Ticket {
   readonly #id = 'ticket'
   #reads = 0

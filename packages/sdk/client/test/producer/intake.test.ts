@@ -74,7 +74,7 @@ describe('a record that waits for buffer space', () => {
     cluster.script(ProduceApi, () => answered.promise)
     const large = producer.send({ topic: 'others', value: 'x'.repeat(2_000) })
     const waiting = [2, 3].map((at) => producer.send({ topic: TOPIC, value: `${at}` }))
-    // A broker that has just started answers a request for metadata.
+    // Simulate a metadata response from a restarted broker that does not know the topic yet.
     cluster.topics.delete(TOPIC)
     const requested = cluster.count(MetadataApi)
     await client.admin.partitionOffsets([{ topic: TOPIC, partition: 0 }], 'latest').catch(() => undefined)

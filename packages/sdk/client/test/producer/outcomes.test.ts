@@ -44,7 +44,7 @@ describe('the error of a record', () => {
   ] as const)('tells whether it may have been written (%s, %s)', async (reply, maybeWritten) => {
     await using cluster = await FakeCluster.with(TOPIC)
     const producer = cluster.client().producer({ lingerMs: 0, deliveryTimeoutMs: 2_000 })
-    // The limit of the next record must not pass before it is sent.
+    // Warm up the producer, so that the next record is sent before its delivery timeout.
     await producer.send({ topic: TOPIC, value: 'first' })
     cluster.script(ProduceApi, typeof reply === 'function' ? reply : () => reply, 1_000)
     cluster.time.hurry()
@@ -107,7 +107,7 @@ describe('a signal', () => {
     await Promise.all([producer.send({ topic: TOPIC, value: 'first' }), producer.flush()])
     const stop = new AbortController()
     const { signal } = stop
-    // One waits for its topic, some in a batch, and the others for the buffer.
+    // One record waits for topic metadata, some wait in a batch, and the rest wait for buffer space.
     const unknown = producer.send({ topic: 'nowhere', value: 'x' }, { signal })
     const sent = Array.from({ length: 10 }, (_, at) => {
       const record = { topic: TOPIC, value: `r${at}` }

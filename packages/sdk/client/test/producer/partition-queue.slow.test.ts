@@ -44,7 +44,7 @@ describe('the batches of a partition', () => {
     expect(first.map(({ numbers }) => numbers?.baseSequence)).toEqual([0, 1, 2, 3, 4])
     queue.written(first[0] as (typeof first)[0])
     expect(takeAll(queue).map(({ numbers }) => numbers?.baseSequence)).toEqual([5])
-    // The broker remembers the last five: the next one must wait for the oldest, not for any other.
+    // The broker remembers only the last five batches, so the next batch must wait for the oldest one specifically.
     queue.written(first[2] as (typeof first)[0])
     expect(takeAll(queue)).toEqual([])
     queue.written(first[1] as (typeof first)[0])
@@ -72,7 +72,7 @@ describe('the batches of a partition', () => {
 })
 
 interface Chaos {
-  /** The probabilities in percent. */
+  /** The probability of each fault, in percent. */
   readonly lost: number
   readonly unanswered: number
   readonly refused: number
@@ -107,7 +107,7 @@ async function sendThrough(chaos: Chaos, seed: number): Promise<Outcome> {
     },
     1_000_000,
   )
-  // Each fault is followed by a backoff.
+  // Speed up the clock, because each fault is followed by a backoff.
   cluster.time.hurry()
   const client = cluster.client()
   const producer = client.producer({ lingerMs: 0, batchBytes: 100, maxBatchBytes: 400, deliveryTimeoutMs: 3_600_000 })

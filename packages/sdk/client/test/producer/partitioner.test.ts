@@ -5,7 +5,7 @@ import { FakeCluster } from '../fake-cluster.ts'
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text)
 
-/** Keys of every length and with every byte. */
+/** Keys that cover many lengths and every byte value. */
 const KEYS = Array.from({ length: 400 }, (_, length) =>
   Buffer.from(Array.from({ length: length % 200 }, (__, at) => (at * 31 + length * 17) & 0xff)),
 )

@@ -7,11 +7,11 @@ import { within } from '../promises.ts'
 
 const TOPIC = 'orders'
 const ALWAYS = Number.POSITIVE_INFINITY
-/** The limit that is tested ends much earlier, and all others much later. */
+/** A time limit well above the timeout under test, and well below all other timeouts. */
 const LATE_MS = 10_000
 const limited = { deliveryTimeoutMs: 300 }
 
-/** As brokers answer while there is no controller. */
+/** Makes the brokers refuse to assign producer IDs, as they do while there is no controller. */
 function withoutProducerIds(cluster: FakeCluster): void {
   const errorCode = ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
   const refusal = { throttleTimeMs: 0, errorCode, producerId: -1, producerEpoch: -1 }

@@ -22,7 +22,7 @@ function appendUsed(model: ShareModel, value: string, deliveries: number): void 
   model.logs[0]?.slots.push({ value, state: 'available', deliveries, owner: null, untilMs: 0 })
 }
 
-/** Starts a worker that dies of the job `deadly`, and is then replaced. */
+/** Starts a worker that crashes on the job `deadly`, and restarts it after each crash. */
 function supervise(model: ShareModel, options: QueueRunOptions, done: Set<unknown>): void {
   let isDead = false
   const queue = start(model, options, async ({ value }) => {

@@ -11,7 +11,7 @@ const BROKERS = 3
 const STEPS = 60
 const DISK_ERRORS = new Set<unknown>([ErrorCode.KAFKA_STORAGE_ERROR, ErrorCode.REQUEST_TIMED_OUT])
 
-/** Workers whose handlers succeed, fail and take their time at random, and what they were told. */
+/** Runs workers whose handlers randomly succeed, fail or stall, and records their acknowledgement results. */
 class Program {
   readonly model: ShareModel
   readonly clients: Client[] = []
@@ -20,7 +20,10 @@ class Program {
   /** The records whose accept or reject the broker has confirmed. */
   readonly confirmed = new Map<Slot, Acknowledgement['type']>()
   readonly problems: string[] = []
-  /** Until when a worker may take a lock of a former leader for valid: it learns of an election only with its next request. */
+  /**
+   * Until when a worker may still trust a lock from a former leader. It learns of an election only with its next
+   * request.
+   */
   private readonly staleUntil = new Map<Slot, number>()
 
   constructor(seed: number) {
@@ -111,7 +114,7 @@ test.each(SEEDS)('every job is done or reported, and none returns after its conf
   for (const [partition, { slots }] of model.logs.entries())
     for (const [offset, slot] of slots.entries()) {
       const isReported = model.warnings.some(({ message }) => message.includes(`${partition} offset ${offset} `))
-      // No worker learns of a last delivery whose response is lost.
+      // If the response with a record's last delivery is lost, no worker can report that record.
       const isExplained =
         slot.state === 'accepted' ? handled.has(slot) : slot.value === null || isReported || model.wasCutOff(slot)
       expect(isExplained, `${partition}:${offset} is ${slot.state}`).toBe(true)

@@ -8,7 +8,7 @@ const FINAL_STATES = ['gap', 'accepted', null, 'rejected'] as const
 
 /** The delivery state of one offset. */
 export interface Slot {
-  /** Null if compaction has removed the record. */
+  /** The record's value, or null if compaction has removed the record. */
   readonly value: string | null
   state: 'available' | 'acquired' | 'accepted' | 'rejected' | 'exhausted' | 'gap'
   deliveries: number
@@ -23,13 +23,13 @@ interface ShareSettings {
   readonly mayRenew: boolean
 }
 
-/** A partition as a share group sees it, by Kafka's rules. */
+/** Models a share group's state in one partition, following Kafka's rules. */
 export class ShareLog {
   readonly slots: Slot[] = []
   leader: number
   leaderEpoch = 0
   private readonly options: ShareSettings
-  /** A worker knows the rules that applied at its start. Only later ones can surprise it. */
+  /** Whether renewals were allowed at the start. A worker must know this value, but may miss later changes. */
   private readonly mayRenewAtFirst: boolean
 
   constructor(leader: number, options: ShareSettings) {
@@ -48,7 +48,7 @@ export class ShareLog {
         slot.state = slot.deliveries >= this.options.deliveryLimit ? 'exhausted' : 'available'
   }
 
-  /** A new leader knows nothing of the locks, nor of the deliveries that they were for. */
+  /** Elects a new leader, which forgets the current locks and does not count their deliveries. */
   elect(leader: number): void {
     this.leader = leader
     this.leaderEpoch++
@@ -69,7 +69,7 @@ export class ShareLog {
     return { acquiredRecords, records: Buffer.concat(Array.from(bases, (base) => this.batchAt(base))) }
   }
 
-  /** Applies all or nothing. Throws for what no client may send. */
+  /** Applies acknowledgements atomically. Throws if they violate the protocol. */
   acknowledge(owner: unknown, ranges: readonly OffsetRange[], nowMs: number): number {
     const typed = ranges.flatMap(({ firstOffset, lastOffset, acknowledgeTypes: [type] }, at) => {
       if (firstOffset <= (ranges[at - 1]?.lastOffset ?? -1)) throw new Error('the acknowledgements do not ascend')

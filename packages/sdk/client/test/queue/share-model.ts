@@ -33,21 +33,27 @@ interface Link {
   waiting: (() => void) | null
 }
 
-/** A ShareFetch request, or a ShareAcknowledge request, which has no limits. */
+/** A ShareFetch request, or a ShareAcknowledge request, which lacks the fetch limits. */
 type SessionRequest = Pick<ShareFetchRequest, 'shareSessionEpoch' | 'topics' | 'isRenewAck'> &
   Partial<ShareFetchRequest>
 type Respond = (response: object) => void
 
-/** Brokers with one topic and one share group, in virtual time. Each leads one partition at first. They throw if a client breaks the protocol. */
+/**
+ * Simulates brokers with one topic and one share group in virtual time. Each broker initially leads one partition. The
+ * model throws if a client violates the protocol.
+ */
 export class ShareModel {
   readonly time: ModelCluster
   readonly logs: readonly ShareLog[]
   readonly links = new Set<Link>()
   readonly warnings: { readonly code: string; readonly message: string }[] = []
   readonly requests: { readonly api: string; readonly request: unknown }[] = []
-  /** The error code of every response of an API. */
+  /** The error code to return in every response, by API name. */
   readonly errors = new Map<string, number>()
-  /** The errors of partitions whose locks remain: reads that fail, and acknowledgements that are applied but not stored. */
+  /**
+   * Partition errors that leave the locks intact: failed reads, and acknowledgements that are applied but not
+   * persisted.
+   */
   readonly diskErrors = { read: 0, write: 0 }
   /** The group's own `share.auto.offset.reset`. */
   offsetReset: string | null = null
@@ -55,7 +61,7 @@ export class ShareModel {
   readonly lagging = new Set<number>()
   /** The partitions that members are assigned. */
   assigned: readonly number[]
-  /** As in Apache Kafka 4.2, where only brokers have a delivery limit. */
+  /** Simulates Apache Kafka 4.2, where the delivery limit is a broker setting rather than a group config. */
   hasBrokerWideLimit = false
   /** The time that a message takes to or from a broker. Default 1 ms. */
   readonly delaysMs = new Map<number, number>()
@@ -77,7 +83,7 @@ export class ShareModel {
       ...this.time.world,
       uuid: () => topicIdOf(++this.members),
       every: (ms, run) => this.every(ms, run),
-      // Virtual time would not wait for another thread.
+      // Compress on this thread, because virtual time would not wait for the thread pool.
       compress: async (codec, bytes) => compress(codec, bytes),
       warn: (code, message) => void this.warnings.push({ code, message }),
       connect: ({ port }, _tls, handler) => this.connect(port, handler),
@@ -116,7 +122,7 @@ export class ShareModel {
     this.time.check = () => {
       if (!holds()) return
       this.time.check = () => undefined
-      // A timer keeps the clock from moving on to the next event.
+      // Resolve from a timer, so that the virtual clock does not jump to the next event first.
       this.world.after(0, reached.resolve)
     }
     await this.time.within(limitMs, reached.promise)
@@ -307,7 +313,7 @@ export class ShareModel {
   }
 }
 
-/** The response to a write of dead letters, which the model does not store. */
+/** Builds the Produce response for dead letters. The model does not store them. */
 function produced({ topicData }: ProduceRequest, errorCode: number): object {
   const result = { ...FINE, errorCode, baseOffset: 0, logAppendTimeMs: -1, logStartOffset: 0, recordErrors: [] }
   const currentLeader = { leaderId: -1, leaderEpoch: -1 }

@@ -4,7 +4,7 @@ import { type QueueRunOptions, type RecordHandler, text } from '../../src/index.
 import { TOPIC } from '../cluster/model-cluster.ts'
 import { ShareModel } from './share-model.ts'
 
-/** Returns the errors with which the worker has stopped. */
+/** Starts a worker, and returns a list that collects the errors that stop it. */
 function start(model: ShareModel, options: QueueRunOptions, handler: RecordHandler<Uint8Array, string>): unknown[] {
   const errors: unknown[] = []
   const queue = model.client().queue({ group: 'workers', topics: [TOPIC], value: text })

@@ -22,7 +22,7 @@ interface Order {
 
 const TOPIC = 'orders'
 
-/** A format that loads its schema before the first value, as one with a schema registry does. */
+/** Returns a format that must load its schema before it can encode, like a schema registry format. */
 function loading(loaded: Promise<void>): Format<string> {
   let isLoaded = false
   return {

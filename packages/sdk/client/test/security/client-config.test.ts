@@ -11,7 +11,7 @@ afterAll(() => rmSync(directory, { recursive: true, force: true }))
 
 const ca = createCa({ name: 'Test authority' })
 const alice = ca.issue({ name: 'alice' })
-/** As many tools write a certificate into one line. */
+/** Joins a PEM text into a single line, as many tools do. */
 const oneLine = (pem: string): string => pem.trim().replaceAll('\n', ' ')
 
 it('a properties file has all that a client needs', async () => {
@@ -83,7 +83,7 @@ it.each([
   [{ 'ssl.truststore.location': '/nowhere.pem' }, 'security.protocol is missing, but ssl.truststore.location is set'],
   [{ 'security.protocol': 'TLS' }, 'security.protocol cannot be TLS'],
   [{ 'security.protocol': 'SSL', 'ssl.truststore.location': '/nowhere.pem' }, 'cannot be read'],
-  // The client would trust nobody, and the error of the connection would ask for this setting.
+  // Without this check, the client would trust no CA, and the connection error would misleadingly ask for this setting.
   [
     { 'security.protocol': 'SSL', 'ssl.truststore.certificates': oneLine(alice.key) },
     'ssl.truststore.certificates has no readable certificate',
@@ -149,7 +149,7 @@ it('certificates are used however their file was saved', async () => {
     const { tls } = await clientConfig({ 'security.protocol': 'SSL', 'ssl.truststore.location': path })
     expect(tls).toEqual({ ca: both })
   }
-  // As Windows exports a certificate.
+  // Write the certificate in DER format, as Windows exports it.
   writeFileSync(path, new X509Certificate(other.certificate).raw)
   const { tls } = await clientConfig({ 'security.protocol': 'SSL', 'ssl.truststore.location': path })
   expect(tls).toEqual({ ca: other.certificate })

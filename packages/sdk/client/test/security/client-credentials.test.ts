@@ -9,7 +9,7 @@ afterEach(() => {
   for (const server of servers.splice(0)) server.close()
 })
 
-/** An identity provider on this machine. */
+/** Starts a fake identity provider on localhost. */
 async function provider(
   answer: (request: IncomingMessage, body: string) => readonly [status: number, body: object],
 ): Promise<string> {

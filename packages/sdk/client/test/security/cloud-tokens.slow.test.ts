@@ -1,4 +1,4 @@
-// The providers' packages get explicit credentials here. Their default credentials would query a metadata server.
+// These tests pass explicit credentials, because the cloud libraries' defaults would query a metadata server.
 import { once } from 'node:events'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'

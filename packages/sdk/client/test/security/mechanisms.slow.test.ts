@@ -1,4 +1,4 @@
-// The providers' packages get explicit credentials here. Their default credentials would query a metadata server.
+// These tests pass explicit credentials, because the cloud libraries' defaults would query a metadata server.
 import { ErrorCode, parseProperties } from '@millrace/base'
 import { SaslAuthenticateApi, SaslHandshakeApi } from '@millrace/protocol'
 import { once } from 'node:events'
@@ -17,7 +17,10 @@ import { FakeCluster } from '../fake-cluster.ts'
 
 const order = { topic: 'orders', value: 'x' }
 
-/** `answer` returns the reply to a SASL message, or an error with which it is rejected. Sessions last 10 s. */
+/**
+ * Starts a broker whose SASL sessions last 10 s. `answer` returns the reply to a SASL message, or an error to reject
+ * it.
+ */
 async function startBroker(answer: (message: string) => string | Error): Promise<FakeCluster> {
   const cluster = await FakeCluster.with('orders')
   cluster.script(SaslHandshakeApi, ({ request }) => ({ errorCode: 0, mechanisms: [request.mechanism] }), Infinity)
@@ -122,7 +125,7 @@ describe('IAM authentication', () => {
       })
       for (const one of [await message(), await message()]) expect(one).toContain(`auth=Bearer ${source}`)
       expect(calls.slice(1)).toEqual([{ region: 'eu-west-1', ...expected }])
-      // A rejected token must be replaced while the client still reconnects.
+      // The cached token must expire soon, so that a rejected token is replaced before the client stops reconnecting.
       const clock = vi.spyOn(PROCESS, 'wallMs').mockReturnValue(Date.now() + 3_000)
       await message().finally(() => clock.mockRestore())
       expect(calls).toHaveLength(3)

@@ -16,7 +16,7 @@ const testCa = createCa({ name: 'Test authority' })
 const node = testCa.issue({ name: 'node-1', hosts: ['localhost', '127.0.0.1'] })
 const tls = { ca: testCa.certificate }
 
-/** Accepts alice's password. `lifetimeMs` is that of each session. */
+/** Starts a TLS cluster that accepts alice's password, with SASL sessions that last `lifetimeMs`. */
 async function clusterWithLogin(lifetimeMs = 0): Promise<FakeCluster> {
   const cluster = await FakeCluster.start(1, { cert: node.certificate, key: node.key })
   const mechanisms = ['PLAIN', 'SCRAM-SHA-512']
@@ -41,7 +41,7 @@ async function clusterWithLogin(lifetimeMs = 0): Promise<FakeCluster> {
   return cluster
 }
 
-/** The error of the first call. */
+/** Creates a client with these options, and returns the error of its first call. */
 async function failure(cluster: FakeCluster, options: Partial<ClientOptions>): Promise<Error> {
   const client = cluster.client({ retryTimeoutMs: 1_000, ...options })
   return failureOf(client.admin.describeTopic('t'))
@@ -82,7 +82,7 @@ describe('a client with TLS and a login', () => {
     await Promise.all(sent)
     expect(cluster.count(SaslAuthenticateApi)).toBeGreaterThanOrEqual(8)
     expect(cluster.values('t')).toEqual(values)
-    // One for metadata and one for records.
+    // Re-authentication must reuse the existing metadata and produce connections.
     expect(cluster.connections).toBeLessThanOrEqual(3)
   })
 
@@ -132,7 +132,7 @@ describe('a client with TLS and a login', () => {
     await using cluster = await clusterWithLogin()
     const error = await failure(cluster, { tls, sasl: { ...sasl, password } })
     expect(error).toMatchObject({ retriable: false, message: expect.stringContaining(message) as string })
-    // Handlers that get this error must not have their record blamed for it.
+    // This must count as an access error, so that a handler's record is not blamed for it.
     const producer = cluster.client({ tls, sasl: { ...sasl, password } }).producer()
     expect([error, await failureOf(producer.send({ topic: 't', value: 'x' }))].map(isAccessError)).toEqual([true, true])
   })
@@ -194,7 +194,7 @@ describe('a client with other settings than the listener', () => {
   })
 
   it('says that the listener does not use TLS', async () => {
-    // As Apache Kafka does with bytes that are no request.
+    // Close the connection on unexpected bytes, as Apache Kafka does.
     const server = createServer((socket) => socket.once('data', () => socket.destroy()))
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
     const { port } = server.address() as { readonly port: number }

@@ -22,7 +22,7 @@ describe('the lag of a member', () => {
     const client = cluster.client()
     const consumer = client.consumer({ group: 'billing', topics: [TOPIC] })
     for await (const { offset } of consumer) {
-      // The record that the loop is handling is not handled yet.
+      // The loop's current record does not count as handled yet.
       const topicPartition = { topic: TOPIC, partition: 0, handled: offset, end: 5, lag: 5 - offset }
       expect(await consumer.lag()).toEqual([topicPartition])
       expect(client.metrics().lag).toEqual([{ group: 'billing', ...topicPartition }])

@@ -18,7 +18,7 @@ type Codes = Readonly<Record<string, number>>
 
 const STRING_FIELDS = ['principal', 'host', 'resourceName'] as const
 
-/** The numeric fields, with their names in messages and in the client. */
+/** The ACL fields that KafkaJS encodes as numbers, with their names in error messages and in the native client. */
 const CODED_FIELDS = [
   { field: 'operation', label: 'operation', nativeField: 'operation', codes: AclOperationTypes },
   { field: 'resourcePatternType', label: 'resource pattern', nativeField: 'patternType', codes: ResourcePatternTypes },
@@ -79,7 +79,10 @@ function toNativeFilter(filter: AclFilter): native.AclFilter {
   return { resourceType: 'any', ...toNativeFields(filter, ['unknown']) }
 }
 
-/** Leaves out the fields that match anything. A value in `invalid` gets the error that a broker would return. */
+/**
+ * Converts an ACL or filter for the native client, omitting wildcard fields. A value listed in `invalid` throws the
+ * error that a broker would return.
+ */
 function toNativeFields(entry: AclFilter, invalid: readonly string[]): native.AclFilter {
   const fields: Record<string, string> = {}
   for (const field of STRING_FIELDS) if (entry[field] !== undefined) fields[field] = entry[field]
@@ -109,13 +112,13 @@ function toAcl({ principal, host, operation, permission }: native.Acl): Acl {
   }
 }
 
-/** The client's name for a code: `TRANSACTIONAL_ID` is `transactional-id`. */
+/** Converts a KafkaJS code to the native client's name, such as `TRANSACTIONAL_ID` to `transactional-id`. */
 function toName(codes: Codes, code: unknown): string | undefined {
   const key = Object.keys(codes).find((name) => codes[name] === code)
   return key?.toLowerCase().replaceAll('_', '-')
 }
 
-/** A value that is newer than kafkajs is 0, `UNKNOWN`. */
+/** Converts a native name to its KafkaJS code. Names that KafkaJS does not know become 0 (`UNKNOWN`). */
 function toCode(codes: Codes, name: string): number {
   return codes[name.toUpperCase().replaceAll('-', '_')] ?? 0
 }

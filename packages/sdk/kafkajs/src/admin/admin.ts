@@ -24,12 +24,14 @@ type Operation<A extends unknown[], R> = (admin: NativeAdmin, ...args: A) => Pro
 export function createAdmin(context: KafkaContext, { retry }: AdminConfig = {}): Admin {
   const session = new Session(context, { role: 'admin', retry })
 
-  /** A method that reports retriable errors of brokers, such as an unknown topic, as the cause of `KafkaJSNumberOfRetriesExceeded`. */
+  /**
+   * Builds a method that wraps retriable broker errors, such as an unknown topic, in `KafkaJSNumberOfRetriesExceeded`.
+   */
   function wrapping<A extends unknown[], R>(operation: Operation<A, R>): (...args: A) => Promise<R> {
     return (...args) => session.call(({ admin }) => operation(admin, ...args))
   }
 
-  /** A method that rejects with the error of a broker, or a timeout, itself. */
+  /** Builds a method that rejects directly with a broker error or a timeout, without wrapping it. */
   function method<A extends unknown[], R>(operation: Operation<A, R>): (...args: A) => Promise<R> {
     return wrapping((admin, ...args: A) => operation(admin, ...args).catch(rethrowUnwrapped))
   }
@@ -68,7 +70,7 @@ export function createAdmin(context: KafkaContext, { retry }: AdminConfig = {}):
   }
 }
 
-/** The session leaves an error alone once it is translated. */
+/** Translates broker errors and timeouts early, because the session does not wrap an already translated error. */
 function rethrowUnwrapped(error: unknown): never {
   const translated = toKafkaJSError(error)
   throw translated instanceof KafkaJSProtocolError || translated instanceof KafkaJSRequestTimeoutError

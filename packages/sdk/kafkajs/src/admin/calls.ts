@@ -4,10 +4,13 @@ import { toKafkaJSError } from '../error-mapping.ts'
 import { KafkaJSProtocolError } from '../errors.ts'
 import type { Timeout } from './types.ts'
 
-/** The fields of a response without an error. The message is null as in kafkajs, although its type does not say so. */
+/** The error fields of a successful response. As in KafkaJS, the message is null despite its declared type. */
 export const SUCCESS = { errorCode: 0, errorMessage: null as unknown as string }
 
-/** `timeout` limits only the work of the controller, whereas the client's timeout also covers connecting to it. */
+/**
+ * Extra time for connecting. KafkaJS's `timeout` covers only the controller's work, while the native timeout covers
+ * both.
+ */
 const CONNECTION_ALLOWANCE_MS = 5_000
 
 export function callOptions({ timeout }: Timeout): CallOptions {

@@ -75,7 +75,7 @@ function checkResources(resources: readonly ConfigResource[]): void {
   checkField('resource name', resources, 'name', (name) => name && isString(name))
 }
 
-/** The client would wait for such a broker to start. */
+/** Rejects if a resource names an unknown broker, because the native client would wait for that broker to start. */
 async function checkBrokersExist(admin: native.Admin, resources: readonly native.ConfigResource[]): Promise<void> {
   const named = resources.filter(({ type }) => type !== 'topic')
   if (named.length === 0) return

@@ -1,5 +1,5 @@
 // oxlint-disable typescript/no-unnecessary-type-conversion -- JavaScript programs omit flags, and pass numbers as strings
-// A reset commits real offsets. kafkajs commits -1 or -2, which every consumer takes for "no offset", whichever was meant.
+// An offset reset commits real offsets. KafkaJS commits -1 or -2 instead, but consumers treat both as "no offset".
 import { ErrorCode } from '@millrace/base'
 import type { Admin as NativeAdmin, NewOffset } from '@millrace/client'
 import { protocolError } from '../error-mapping.ts'
@@ -25,7 +25,7 @@ export async function fetchOffsets(
   }))
 }
 
-/** An entry for every partition of `topics`. Without topics, the entries that the group has. */
+/** Returns an entry for every partition of `topics`, or all of the group's committed offsets if no topics are given. */
 async function committedOffsets(
   admin: NativeAdmin,
   groupId: string,
@@ -55,7 +55,8 @@ export async function setOffsets(
     )
     return { topic, partition: Number(partition), offset }
   })
-  // `fetchOffsets` reports -1 for "no offset". A script that copies or restores its result must not skip those partitions.
+  // Do not resolve -1 to the log end. `fetchOffsets` reports -1 for "no offset", so a script that restores its result
+  // would skip those partitions' records.
   await commit(admin, groupId, offsets, [EARLIEST])
 }
 
@@ -70,7 +71,10 @@ export async function resetOffsets(
   await commit(admin, groupId, offsets)
 }
 
-/** Commits for a group without members. Returns the offsets, with real ones in place of the `placeholders`. */
+/**
+ * Commits offsets for an empty group, after resolving the `placeholders` values to real offsets. Returns what it
+ * committed.
+ */
 async function commit(
   admin: NativeAdmin,
   groupId: string,

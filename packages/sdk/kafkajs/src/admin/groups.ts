@@ -23,7 +23,7 @@ export async function describeGroups(admin: NativeAdmin, groupIds: string[]): Pr
   return { groups }
 }
 
-/** The counterparts of the states of the new group protocol (KIP-848). */
+/** Maps the KIP-848 group states to their classic equivalents. */
 const CLASSIC_STATES: Readonly<Record<string, ConsumerGroupState>> = {
   Assigning: 'PreparingRebalance',
   Reconciling: 'CompletingRebalance',

@@ -37,7 +37,10 @@ function invalid(what: string, value: unknown, topic: string): string {
   return `Invalid ${what}: ${String(value)} for topic: ${topic}`
 }
 
-/** kafkajs declares `topic` and `partitionIndex`, but returns `name` and `partition`. Programs may read either. */
+/**
+ * The result has both `topic` and `partitionIndex`, which KafkaJS declares, and `name` and `partition`, which it
+ * actually returns.
+ */
 export async function listPartitionReassignments(
   admin: NativeAdmin,
   request: Request<'listPartitionReassignments'> = {},

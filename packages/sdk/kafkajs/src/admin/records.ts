@@ -1,4 +1,5 @@
-// The offsets of a topic. Its end is the last stable offset, because the admin client of kafkajs reads committed records.
+// Admin calls for a topic's offsets. The end offset is the last stable offset, because KafkaJS's admin client uses
+// `read_committed`.
 import type { Admin as NativeAdmin } from '@millrace/client'
 import { KafkaJSBrokerNotFound, KafkaJSDeleteTopicRecordsError, KafkaJSNonRetriableError } from '../errors.ts'
 import type { Logger } from '../logger.ts'
@@ -6,14 +7,14 @@ import { rejectedItems } from './calls.ts'
 import type { Request, Result, SeekEntry } from './types.ts'
 import { checkName, ensure, isString, parseOffset } from './validation.ts'
 
-/** In place of an offset or a timestamp: the start of a partition. */
+/** The special offset or timestamp that means the start of a partition. */
 export const EARLIEST = -2
-/** In place of an offset or a timestamp: the end of a partition. */
+/** The special offset or timestamp that means the end of a partition. */
 export const LATEST = -1
 
 export async function fetchTopicOffsets(admin: NativeAdmin, topic: string): Promise<Result<'fetchTopicOffsets'>> {
   checkName('topic', topic)
-  // In this order, no start is above its end.
+  // Fetch the start offsets first, so that none can be higher than its end offset.
   const starts = await admin.topicOffsets(topic, 'earliest')
   const ends = await admin.topicOffsets(topic, 'last-stable')
   return ends.map((end, partition) => ({
@@ -31,7 +32,7 @@ export async function fetchTopicOffsetsByTimestamp(
 ): Promise<SeekEntry[]> {
   checkName('topic', topic)
   const timestamp = Math.trunc(time ?? LATEST)
-  // The ends come first, so that a record written between the two calls is not skipped.
+  // Fetch the end offsets first, so that a record written between the two calls is not skipped.
   const ends = await admin.topicOffsets(topic, 'last-stable')
   const found =
     timestamp === LATEST ? ends : await admin.topicOffsets(topic, timestamp === EARLIEST ? 'earliest' : { timestamp })

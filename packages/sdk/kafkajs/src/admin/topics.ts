@@ -59,7 +59,10 @@ function checkConfigEntries({ topic, configEntries }: ITopicConfig): void {
   }
 }
 
-/** The client numbers partitions by their position, so a broker would not see a gap. */
+/**
+ * Checks for gaps in the partition numbers. The broker cannot, because the native client numbers partitions by list
+ * position.
+ */
 function hasConsecutivePartitions({ replicaAssignment }: ITopicConfig): boolean {
   const partitions = (replicaAssignment ?? []).map(({ partition }) => Number(partition))
   return partitions.toSorted((a, b) => a - b).every((partition, at) => partition === at)
@@ -72,7 +75,7 @@ function assignmentError({ topic }: ITopicConfig): KafkaJSCreateTopicError {
   })
 }
 
-/** Numbers may be strings, because applications pass environment variables. */
+/** Converts a topic config. Numeric strings are accepted, because applications pass environment variables. */
 function toNewTopic({
   topic,
   numPartitions,
@@ -99,7 +102,7 @@ export async function createPartitions(admin: NativeAdmin, request: Request<'cre
   const calls = topicPartitions.map(({ topic, count, assignments }) =>
     admin.createPartitions(topic, Number(count), assignments?.length ? { ...options, assignments } : options),
   )
-  // No change may still be in progress when the caller sees an error.
+  // Wait for all calls before throwing, so that no change is still in progress when the caller sees the error.
   await Promise.allSettled(calls)
   await Promise.all(calls)
 }

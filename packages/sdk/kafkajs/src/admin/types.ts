@@ -15,11 +15,11 @@ import type { PartitionMetadata, PartitionOffset, TopicOffsets, TopicPartitions,
 
 /** The options of `kafka.admin`. */
 export interface AdminConfig {
-  /** Overrides the `retry` of the `Kafka`. */
+  /** Overrides the `retry` option of the `Kafka` instance. */
   retry?: RetryOptions
 }
 
-/** The names for `admin.on`. */
+/** The event names for `admin.on`. */
 export type AdminEvents = CommonEvents<'admin'>
 
 export type Timeout = {
@@ -35,7 +35,7 @@ type Change = Timeout & {
 type Group = { groupId: string }
 
 type Operations = {
-  /** The running brokers. `controller` is null if there is none. */
+  /** Describes the running brokers. `controller` is null if the cluster has no controller. */
   describeCluster(): Promise<{
     clusterId: string
     controller: number | null
@@ -43,7 +43,7 @@ type Operations = {
   }>
   /** The names of all topics, including internal ones. */
   listTopics(): Promise<string[]>
-  /** The partitions of these topics, or of all. Rejects if one does not exist. */
+  /** Returns the partitions of the given topics, or of all topics. Rejects if a topic does not exist. */
   fetchTopicMetadata(request?: { topics: string[] }): Promise<{ topics: ITopicMetadata[] }>
   /**
    * Creates the missing topics and waits for their leaders, whatever `waitForLeaders` says. Resolves with false if any
@@ -56,13 +56,13 @@ type Operations = {
   deleteTopics(request: Timeout & { topics: string[] }): Promise<void>
   /** `low` is the first offset of a partition. `high` and `offset` are its last stable offset. */
   fetchTopicOffsets(topic: string): Promise<(SeekEntry & Record<'low' | 'high', string>)[]>
-  /** For each partition the first record at or after the time, or else its end. */
+  /** Returns each partition's first offset at or after the timestamp, or its end offset if there is none. */
   fetchTopicOffsetsByTimestamp(topic: string, timestamp?: number): Promise<SeekEntry[]>
   /** Deletes the records before each offset; `-1` deletes all. */
   deleteTopicRecords(request: TopicOffsets): Promise<void>
-  /** Starts to move partitions, and does not wait for their data. */
+  /** Starts partition reassignments, without waiting for them to complete. */
   alterPartitionReassignments(request: Timeout & { topics: PartitionReassignment[] }): Promise<void>
-  /** The moves in progress, of the partitions in `topics` or else of all. */
+  /** Lists the reassignments in progress, optionally only for the partitions in `topics`. */
   listPartitionReassignments(
     request: Timeout & { topics?: TopicPartitions[] },
   ): Promise<ListPartitionReassignmentsResponse>
@@ -70,11 +70,11 @@ type Operations = {
   listGroups(): Promise<{ groups: GroupOverview[] }>
   /** The states and members of groups. A group that does not exist has the state `Dead`. */
   describeGroups(groupIds: string[]): Promise<GroupDescriptions>
-  /** Deletes groups without members. Rejects with `KafkaJSDeleteGroupsError`, which lists the others. */
+  /** Deletes empty groups. Rejects with a `KafkaJSDeleteGroupsError` that lists any groups that were not deleted. */
   deleteGroups(groupIds: string[]): Promise<DeleteGroupsResult[]>
   /**
-   * The committed offsets of a group in `topics`, or else in all topics, with `-1` where there is none.
-   * `resolveOffsets` commits the end of such partitions, and needs a group without members.
+   * Returns a group's committed offsets in `topics` (default: all topics). A partition without a committed offset has
+   * `-1`. With `resolveOffsets`, the end offset is committed for such partitions, which requires an empty group.
    */
   fetchOffsets(
     request: Group & { topics?: string[]; resolveOffsets?: boolean },
@@ -115,7 +115,7 @@ export type Admin = Operations &
     native?(): Client
   }
 
-/** A topic to create. What is left out has the default of the brokers. */
+/** A topic to create. Omitted fields use the broker's defaults. */
 export interface ITopicConfig {
   /** The name of the new topic. */
   topic: string
@@ -169,7 +169,7 @@ export type OngoingTopicReassignment = { topic: string; partitions: OngoingParti
 /** The topics with moving partitions. */
 export type ListPartitionReassignmentsResponse = { topics: OngoingTopicReassignment[] }
 
-/** A position in a partition. */
+/** An offset in a partition. */
 export type SeekEntry = PartitionOffset
 
 /** A committed offset. */
@@ -215,7 +215,7 @@ export interface ResourceConfigQuery extends ConfigResource {
 /** A setting to store. */
 export type IResourceConfigEntry = Record<'name' | 'value', string>
 
-/** A resource with all the settings that it shall have. */
+/** A resource with the complete set of settings that it should have. */
 export interface IResourceConfig extends ConfigResource {
   /** The new settings of the resource. Those that are not named return to their defaults. */
   configEntries: IResourceConfigEntry[]
@@ -224,7 +224,7 @@ export interface IResourceConfig extends ConfigResource {
 /** A value of a setting, and where it was set. */
 export interface ConfigSynonyms {
   configName: string
-  /** Null, despite its type, if the setting is unset or sensitive. */
+  /** The setting's value. Despite its type, it is null if the setting is unset or sensitive. */
   configValue: string
   configSource: ConfigSource
 }
@@ -255,11 +255,11 @@ export interface DescribeConfigResponse extends Throttled {
   })[]
 }
 
-/** Who may or may not do what. */
+/** Allows or denies an operation for a principal and host. */
 export interface Acl {
   permissionType: AclPermissionTypes
   operation: AclOperationTypes
-  /** For example `User:ann`. */
+  /** The principal, such as `User:ann`. */
   principal: string
   /** The address of the client; `*` for all. */
   host: string
@@ -268,7 +268,7 @@ export interface Acl {
 /** What an ACL applies to. */
 export interface AclResource {
   resourceType: AclResourceTypes
-  /** Whether the name is complete or a prefix. */
+  /** Whether the resource name is a literal name or a prefix. */
   resourcePatternType: ResourcePatternTypes
   resourceName: string
 }

@@ -1,4 +1,5 @@
-// Checks of arguments from JavaScript programs. Applications and their tests compare the messages with those of kafkajs.
+// Validates the arguments of admin calls. The error messages match those of KafkaJS, because applications and their
+// tests rely on them.
 import { KafkaJSNonRetriableError } from '../errors.ts'
 
 export function ensure(condition: unknown, message: string): void {
@@ -45,7 +46,7 @@ export function checkField<T>(
       throw new KafkaJSNonRetriableError(`Invalid ${what} ${String(entry[field])}: ${JSON.stringify(entry)}`)
 }
 
-/** `Number` alone would turn null and the empty string into offset 0. */
+/** Parses an offset strictly. `Number` alone would turn null and the empty string into offset 0. */
 export function parseOffset(offset: string, lowest: number): number {
   const number = /^-?\d+$/.test(offset) ? Number(offset) : Number.NaN
   ensure(Number.isSafeInteger(number) && number >= lowest, `Invalid offset, expected a long received ${offset}`)

@@ -1,4 +1,4 @@
-// Checks the arguments of a consumer, with the messages that applications know, and translates them for the client.
+// Validates a consumer's arguments with KafkaJS's error messages, and converts them for the native client.
 import type { GroupConsumerOptions, NewOffset, StartPosition, TopicPartition } from '@millrace/client'
 import { KafkaJSNonRetriableError } from '../errors.ts'
 import { numberOption } from '../retry.ts'
@@ -12,7 +12,9 @@ import type {
 } from './types.ts'
 
 const MIB = 1 << 20
-/** Concurrent handlers get memory for a batch each and for the next ones, up to this limit. */
+/**
+ * The cap on the prefetch memory for concurrent handlers, each of which needs room for its current and next batches.
+ */
 const MAX_CONCURRENT_BYTES = 256 * MIB
 
 export type Seek = TopicPartition & { readonly to: StartPosition }
@@ -38,13 +40,13 @@ export function groupOptions(config: ConsumerConfig, concurrency = 1): Omit<Grou
   return {
     group: config.groupId,
     sessionTimeoutMs,
-    // In kafkajs, fetches space out the heartbeats, so an interval of 0 is harmless there.
+    // Enforce a minimum. An interval of 0 is harmless in KafkaJS only because its fetches space out the heartbeats.
     heartbeatIntervalMs: Math.max(50, heartbeatMs),
     rebalanceTimeoutMs: numberOption('rebalanceTimeout', config.rebalanceTimeout, 60_000),
     minBytes: numberOption('minBytes', config.minBytes, 1),
     maxWaitMs: numberOption('maxWaitTimeInMs', config.maxWaitTimeInMs, 5_000),
     maxPartitionBytes: Math.max(1, partitionBytes),
-    // The client spends half of it on the fetches in flight.
+    // Allow twice `maxBytes`, because the native client uses half of `prefetchBytes` for fetches in flight.
     prefetchBytes: Math.max(MIB, 2 * maxBytes, Math.min(4 * concurrency * partitionBytes, MAX_CONCURRENT_BYTES)),
     committedOnly: !config.readUncommitted,
     commit: 'manual',
@@ -105,7 +107,7 @@ export function checkSelections(call: 'pause' | 'resume', selections: readonly T
   }
 }
 
-/** Applications pass numbers, strings and bigints. */
+/** Accepts numbers, strings and bigints, because applications pass all three. */
 function isInteger(value: unknown): boolean {
   return value !== null && Number.isInteger(Number(value))
 }

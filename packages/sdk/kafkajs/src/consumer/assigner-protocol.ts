@@ -1,4 +1,5 @@
-// Version 0 of Kafka's consumer protocol. Assigners choose the version number freely, so it never selects the fields.
+// Encodes version 0 of Kafka's consumer protocol. Assigners put arbitrary numbers in the version field, so it does not
+// affect the layout.
 
 /** Partitions by topic. */
 export type Assignment = Record<string, number[]>
@@ -58,7 +59,7 @@ function encodeInt(size: number, value: number): Buffer {
   return bytes
 }
 
-/** Throws `RangeError` if a number is cut off. */
+/** Reads consumer protocol fields from a buffer. Throws `RangeError` if the buffer ends within a number. */
 class FieldReader {
   private rest: Buffer
 
@@ -80,7 +81,7 @@ class FieldReader {
     return items
   }
 
-  /** Null if the writer had none, although the declared type is `Buffer`, as in kafkajs. */
+  /** Reads the user data. As in KafkaJS, the result is null if there is none, despite the declared type. */
   userData(): Buffer {
     const length = this.int(4)
     return (length < 0 ? null : this.take(length)) as Buffer

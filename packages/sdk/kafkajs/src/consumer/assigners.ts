@@ -23,7 +23,7 @@ const userData = Buffer.alloc(0)
 
 /** The built-in assigners. */
 export const PartitionAssigners: { roundRobin: PartitionAssigner } = {
-  // It uses `this`, because applications spread it into an assigner with another name.
+  // The assigner uses `this`, because applications spread it into an object with a different name.
   roundRobin: ({ cluster }) => ({
     name: 'RoundRobinAssigner',
     version: 0,
@@ -50,7 +50,7 @@ function subscribedTopics(metadata: Buffer): string[] | undefined {
   try {
     return MemberMetadata.decode(metadata)?.topics
   } catch {
-    // The client has warned about this member.
+    // Ignore the invalid subscription. The native client has already warned about it.
     return undefined
   }
 }
@@ -60,7 +60,9 @@ export function toAssignment(partitions: readonly TopicPartition[]): Assignment 
   return Object.fromEntries(Array.from(byTopic, ([topic, own]) => [topic, own.map(({ partition }) => partition)]))
 }
 
-/** `topics` are in the order of subscription, in which assigners deal them. */
+/**
+ * Adapts a KafkaJS assigner. `topics` must be in subscription order, because assigners distribute them in that order.
+ */
 export function toAssignor(assigner: Assigner, topics: readonly string[], onError: (error: unknown) => void): Assignor {
   return {
     name: assigner.name,

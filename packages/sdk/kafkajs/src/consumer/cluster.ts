@@ -33,7 +33,7 @@ type ProduceRequest = Numbers<'acks' | 'timeout' | 'compression' | 'producerId' 
   transactionalId?: string
 }
 
-/** An internal class of kafkajs, of which this package has no instances. */
+/** The type of an internal KafkaJS class. This package never creates an instance of it. */
 export type Broker = Pick<Admin, 'connect' | 'disconnect' | 'listPartitionReassignments'> & {
   isConnected(): boolean
   produce(request: ProduceRequest): Promise<Untyped>
@@ -91,7 +91,7 @@ export type Cluster = {
   ): Promise<TopicOffsets[]>
 }
 
-/** With `create`, the brokers may create the topics that are added. */
+/** Creates the `Cluster` for assigners. With `create`, adding a target topic may auto-create it. */
 export function createCluster(session: Session, { create }: { readonly create: boolean }): Cluster {
   const targets = new Set<string>()
   const load = async (topics: Iterable<string>, { refresh = false } = {}): Promise<void> => {

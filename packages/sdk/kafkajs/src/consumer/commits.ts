@@ -7,7 +7,7 @@ import { parseCommit } from './arguments.ts'
 import { isRebalanceError } from './failures.ts'
 import type { ConsumerRunConfig } from './types.ts'
 
-/** From this lag on, a partition is catching up. */
+/** The lag at which a partition counts as having a backlog. */
 const BACKLOG_OFFSETS = 1_000
 
 interface CommitsDeps {
@@ -18,19 +18,24 @@ interface CommitsDeps {
   readonly fail: (error: unknown) => void
 }
 
-/** Decides when to commit. The client knows what is handled, and orders, merges and retries the requests. */
+/**
+ * Decides when to commit. The native client tracks the handled offsets, and orders, merges and retries the requests.
+ */
 export class Commits {
   readonly isAutomatic: boolean
   private readonly deps: CommitsDeps
   private readonly intervalMs: number | null
   private readonly threshold: number
-  /** By topic. The position of other partitions has moved only by a seek or a reset, for which kafkajs reports no commit. */
+  /**
+   * The partitions with resolved offsets, by topic. Other partitions have moved only by a seek or reset, for which
+   * KafkaJS reports no commit.
+   */
   private readonly resolvedPartitions = new Map<string, Set<number>>()
-  /** The latest unanswered commit of each partition's resolved offset. */
+  /** Each partition's latest commit in flight. */
   private readonly inFlight = new Map<string, { readonly offset: number; readonly committing: Promise<void> }>()
   private lastMs = Date.now()
   private resolvedSinceLast = 0
-  /** The last commit after a batch. Never rejects. */
+  /** The most recent end-of-batch commit. It never rejects. */
   private background: Promise<void> = Promise.resolve()
 
   constructor(deps: CommitsDeps, { autoCommit = true, autoCommitInterval, autoCommitThreshold }: ConsumerRunConfig) {
@@ -40,7 +45,7 @@ export class Commits {
     this.threshold = autoCommitThreshold ?? Number.POSITIVE_INFINITY
   }
 
-  /** Whether the interval or the threshold is reached. */
+  /** Whether `autoCommitInterval` or `autoCommitThreshold` has been reached. */
   get isDue(): boolean {
     const { intervalMs } = this
     return this.resolvedSinceLast >= this.threshold || (intervalMs !== null && Date.now() - this.lastMs >= intervalMs)
@@ -51,7 +56,7 @@ export class Commits {
     this.resolvedSinceLast += offsets
   }
 
-  /** `newer` replaces the positions of the client. */
+  /** Returns the uncommitted offsets. Entries in `newer` override the native client's positions. */
   uncommitted(newer: readonly NewOffset[]): Offsets {
     const { session, groupId, consumer } = this.deps
     const isCurrent = ({ topic, partition }: NewOffset): boolean =>
@@ -61,7 +66,10 @@ export class Commits {
     return { topics: toTopicOffsets(offsets) }
   }
 
-  /** Under a backlog, the next batch starts while this commit is in flight, but does not end before it. Never rejects. */
+  /**
+   * Commits after a batch. With a backlog, the next batch may start during this commit, but cannot finish before it.
+   * Never rejects.
+   */
   async commitBatch({ nextOffset, highWatermark }: PartitionBatch): Promise<void> {
     const previous = this.background
     const committing = this.commitResolved().catch((error: unknown) => {
@@ -71,11 +79,14 @@ export class Commits {
     if (highWatermark - nextOffset < BACKLOG_OFFSETS) return committing
     trackOverlappingCommit(this.deps.groupId, committing)
     await previous
-    // The request must be written before a handler occupies the event loop.
+    // Yield, so that the request is written before the next handler occupies the event loop.
     await new Promise(setImmediate)
   }
 
-  /** Offsets that are already on their way are awaited, not sent again: concurrent partitions would have to take turns. */
+  /**
+   * Commits the resolved offsets. Offsets already in flight are awaited rather than resent, which would serialize the
+   * commits of concurrent partitions.
+   */
   async commitResolved(): Promise<void> {
     const { inFlight } = this
     const offsets: NewOffset[] = []
@@ -94,7 +105,7 @@ export class Commits {
     await Promise.all([...earlier, committing])
   }
 
-  /** Commits the application's offsets, also those of partitions that are not assigned. */
+  /** Commits offsets that the application supplies, even for partitions that are not assigned. */
   async commit({ topics }: Offsets): Promise<void> {
     const offsets = topics.flatMap(({ topic, partitions }) => partitions.map((one) => parseCommit({ ...one, topic })))
     for (const offset of offsets) this.inFlight.delete(partitionKey(offset))
@@ -117,7 +128,7 @@ export class Commits {
   }
 }
 
-/** The partitions are strings, although they are declared as numbers, as in kafkajs. */
+/** Groups offsets by topic. As in KafkaJS, the partition numbers are strings despite their declared type. */
 function toTopicOffsets(offsets: readonly NewOffset[]): TopicOffsets[] {
   return Array.from(
     Map.groupBy(offsets, ({ topic }) => topic),

@@ -10,7 +10,9 @@ import { EVENTS } from './events.ts'
 import { Lifecycle } from './lifecycle.ts'
 import type { Consumer, ConsumerConfig, TopicPartitionOffsetAndMetadata, TopicSelection } from './types.ts'
 
-/** The methods do not use `this`, because tracers replace them and applications detach them. */
+/**
+ * Creates a consumer. Its methods do not use `this`, because tracers replace them and applications call them unbound.
+ */
 export function createConsumer(context: KafkaContext, given: ConsumerConfig): Consumer {
   const config = { ...given }
   const { group: groupId } = groupOptions(config)
@@ -37,7 +39,7 @@ export function createConsumer(context: KafkaContext, given: ConsumerConfig): Co
     async subscribe(subscription) {
       if (lifecycle.isRunning) refuse('Cannot subscribe to topic while consumer is running')
       const wanted = parseTopics({ ...subscription })
-      // Names take effect at once, because applications call `run` without awaiting this.
+      // Plain topic names are subscribed synchronously, because applications call `run` without awaiting `subscribe`.
       const topics = wanted.every((topic) => typeof topic === 'string') ? wanted : await expandPatterns(cluster, wanted)
       for (const topic of topics) subscriptions.set(topic, subscription.fromBeginning ? 'earliest' : 'latest')
       await cluster.addMultipleTargetTopics(topics)
@@ -68,7 +70,7 @@ async function expandPatterns(cluster: Cluster, wanted: readonly (string | RegEx
   const names = (await cluster.metadata()).topicMetadata
     .map(({ topic }) => topic)
     .filter((name) => !isDeliveryTopic(name))
-  // Unlike `test`, `search` ignores the state of a global expression.
+  // Use `search`, because `test` depends on the `lastIndex` of a global regular expression.
   return wanted.flatMap((one) => (typeof one === 'string' ? one : names.filter((name) => name.search(one) >= 0)))
 }
 

@@ -4,14 +4,14 @@ import { type Retry, retryTime } from '../retry.ts'
 
 const PROGRAMMING_ERRORS: ReadonlySet<unknown> = new Set(['TypeError', 'RangeError', 'ReferenceError', 'SyntaxError'])
 
-/** Applications throw anything. */
+/** A thrown value. Every field is optional, because applications can throw anything. */
 type Thrown = Partial<Error & { retriable: unknown; type: string; retryCount: number; retryTime: number }>
 
 export function fields(thrown: unknown): Thrown {
   return Object(thrown) as Thrown
 }
 
-/** The error with which a failed handler crashes its consumer; null if it gets another attempt. */
+/** Returns the error with which a handler failure crashes the consumer, or null if the handler is retried. */
 export function crashError(thrown: unknown, retry: Retry, retryCount: number): Error | null {
   const { name, message, retriable, cause } = fields(thrown)
   const reason = thrown === Object(thrown) ? (thrown as Error) : String(thrown)

@@ -38,7 +38,7 @@ async function callEachMessage(
   const call = (record: ConsumedRecord): Promise<void> =>
     eachMessage({ topic, partition, message: toMessage(record), heartbeat, pause })
   const traced = (record: ConsumedRecord): Promise<void> => client.trace(record, () => call(record), { group })
-  // An iterator would allocate for each message, because the loop awaits.
+  // Use an index, because an iterator in a loop that awaits would allocate for each message.
   for (let at = 0; at < records.length; at++) {
     const record = records[at] as ConsumedRecord
     const turn = batch.yieldIfNeeded()
@@ -68,7 +68,8 @@ async function callEachBatch(
   let resolved: number | null = null
   let hasEnded = false
   const hasSought = controls.watchSeeks(batch)
-  // After the handler, the position also moves for unresolved messages and for those that are resolved late.
+  // Once the handler has ended, only the application's own seeks count. This adapter then seeks too, for messages that
+  // are unresolved or resolved late.
   const isStale = (): boolean => hasSought() || (!hasEnded && batch.interruption === 'seek')
   const seekPast = (offset: number): void => {
     if (!isStale() && batch.interruption !== 'rebalance')
@@ -91,7 +92,8 @@ async function callEachBatch(
         else if (offsets || commits.isDue) await commits.commitResolved()
       },
       uncommittedOffsets: () => commits.uncommitted(controls.resolving),
-      // A crash lets the batch finish. If its handler returned early, `eachBatchAutoResolve` would skip the rest.
+      // Stay "running" during a crash, so that the batch finishes. If the handler returned early,
+      // `eachBatchAutoResolve` would skip the remaining messages.
       isRunning: () => batch.interruption !== 'close' || !(hasEnded || deps.isStopRequested()),
       isStale,
     })

@@ -9,7 +9,9 @@ export class Lifecycle {
   private readonly deps: RunnerDeps
   private runner: Runner | null = null
   private stopping: Promise<void> | null = null
-  /** Counts the application's calls of `run`, `stop` and `disconnect`. Each cancels a restart, even one that is still being decided. */
+  /**
+   * Incremented by each `run`, `stop` and `disconnect`, which cancels any pending restart, even one not yet decided.
+   */
   private epoch = 0
   private restartTimer: NodeJS.Timeout | undefined
 
@@ -21,7 +23,7 @@ export class Lifecycle {
     return this.runner !== null
   }
 
-  /** Throws unless the consumer runs. */
+  /** The active runner. Throws if the consumer is not running. */
   get current(): Runner {
     return this.runner ?? refuse('Consumer group was not initialized, consumer#run must be called first')
   }
@@ -70,7 +72,7 @@ export class Lifecycle {
 
   private async close(): Promise<void> {
     await this.leave()
-    // A listener of `STOP` may have called `run`.
+    // Stay connected if a `STOP` listener has called `run` again.
     if (!this.isRunning) await this.deps.session.disconnect()
   }
 

@@ -21,7 +21,10 @@ export function toMessage({ offset, timestamp, key, value, headers }: ConsumedRe
   return message
 }
 
-/** A faster `String` for integers that are close to the previous one. V8 keeps the results of `String` in a cache, which burdens the garbage collector. */
+/**
+ * Returns a fast replacement for `String` for nearly consecutive integers. `String` caches its results in V8, which
+ * burdens the garbage collector.
+ */
 function integerFormatter(): (value: number) => string {
   let base = 1_000
   let prefix = '1'

@@ -9,10 +9,13 @@ interface ControlsDeps {
   readonly fail: (error: unknown) => void
 }
 
-/** Remembers pauses and seeks, which in kafkajs may precede an assignment, and passes them to the client for each assigned partition. */
+/**
+ * Stores pauses and seeks, and applies them to the native consumer once their partition is assigned. KafkaJS allows
+ * both before the assignment.
+ */
 export class PartitionControls {
   private readonly deps: ControlsDeps
-  /** By topic: the state of the whole topic, and the partitions with the opposite one. */
+  /** For each topic, whether it is paused as a whole, and which partitions are exceptions. */
   private readonly pauses = new Map<string, { readonly isPaused: boolean; readonly exceptions: Set<number> }>()
   private readonly seeks = new Map<string, Seek & { readonly resolved?: NewOffset }>()
   private readonly seekCounts = new Map<string, number>()
@@ -22,12 +25,12 @@ export class PartitionControls {
     this.deps = deps
   }
 
-  /** The positions of `resolve` that the client has not reached yet. */
+  /** The positions passed to `resolve` that the native consumer has not reached yet. */
   get resolving(): NewOffset[] {
     return [...this.seeks.values()].flatMap(({ resolved }) => resolved ?? [])
   }
 
-  /** Called before the first record of these partitions, and with none when they are about to be released. */
+  /** Called with the new partitions before their first record, and with an empty list before they are released. */
   setAssignment(partitions: readonly TopicPartition[]): void {
     this.assigned = new Map(partitions.map((partition) => [partitionKey(partition), partition]))
     for (const partition of partitions) if (this.isPaused(partition)) this.deps.consumer.pause(partition)
@@ -53,14 +56,16 @@ export class PartitionControls {
       if (partition.topic === topic && this.isPaused(partition) === isPaused) this.deps.consumer[call](partition)
   }
 
-  /** Returns a function that tells whether the application has called `seek` for the partition since. */
+  /** Returns a predicate that becomes true once the application calls `seek` for the partition. */
   watchSeeks(partition: TopicPartition): () => boolean {
     const name = partitionKey(partition)
     const count = this.seekCounts.get(name)
     return () => this.seekCounts.get(name) !== count
   }
 
-  /** Moves to a position that was resolved outside a batch. Unlike a seek, it ends with the assignment. */
+  /**
+   * Moves to an offset that was resolved outside a batch. Unlike a seek, this is dropped when the assignment changes.
+   */
   resolve(resolved: NewOffset): void {
     const { offset, ...partition } = resolved
     const seek = { ...partition, to: { offset }, resolved }
@@ -74,7 +79,7 @@ export class PartitionControls {
     void this.applySeek(seek)
   }
 
-  /** A seek that a rebalance interrupts waits for the next assignment. */
+  /** Applies a seek. If a rebalance interrupts it, the seek is kept for the next assignment. */
   private async applySeek(seek: Seek): Promise<void> {
     const { consumer, commitsSeeks, fail } = this.deps
     const { assigned } = this

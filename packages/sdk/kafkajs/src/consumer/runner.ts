@@ -25,21 +25,21 @@ import type { ConsumerConfig, ConsumerRunConfig } from './types.ts'
 /** How long a partition without a leader may delay `GROUP_JOIN`. */
 const POSITIONS_WAIT_MS = 2_000
 
-/** Identifies the handler call from which the current code descends. */
+/** Identifies the handler call in whose async context the current code runs. */
 const currentCall = new AsyncLocalStorage<Promise<void>>()
 
 export interface RunnerDeps {
   readonly session: Session
   readonly config: ConsumerConfig
   readonly assigners: readonly Assigner[]
-  /** Where each topic starts. */
+  /** The subscribed topics, each with its start position. */
   readonly subscriptions: ReadonlyMap<string, 'earliest' | 'latest'>
 }
 
-/** One group consumer of the client, from `run` or a restart until `stop` or a crash. */
+/** Runs one native group consumer, from `run` or a restart until `stop` or a crash. */
 export class Runner {
   readonly controls: PartitionControls
-  /** Resolves after the first `GROUP_JOIN`; never if there is none. */
+  /** Resolves after the first `GROUP_JOIN` event. It stays pending if the consumer never joins. */
   readonly joined: Promise<void>
   /** Resolves with the error that has crashed the consumer, or with null after `stop`. */
   readonly ended: Promise<Error | null>
@@ -56,7 +56,10 @@ export class Runner {
   private readonly calls = new Set<Promise<void>>()
   private member: { readonly groupId: string; readonly memberId: string; readonly groupGenerationId: number }
   private assignment: readonly TopicPartition[] = []
-  /** Batches wait for it, so that `GROUP_JOIN` comes first, and a `seek` or `pause` after `await run()` is in time. */
+  /**
+   * Batches wait for this promise, so that `GROUP_JOIN` is emitted first, and a `seek` or `pause` right after
+   * `await run()` applies to the first batch.
+   */
   private announced: Promise<void> = Promise.resolve()
   private joinStartMs = Date.now()
   private heartbeatCalls = 0
@@ -113,8 +116,9 @@ export class Runner {
   }
 
   /**
-   * Awaits a shutdown, which waits for the handlers. A handler that has started it may be awaiting it in turn, or may just be slow. A slow one that works
-   * with kafkajs returns or calls `heartbeat` within the session timeout, so only a longer silence counts as a deadlock.
+   * Awaits a shutdown, which in turn waits for the handlers. This would deadlock if a handler awaited its own shutdown.
+   * A handler that is merely slow returns or calls `heartbeat` within the session timeout, as KafkaJS requires, so only
+   * a longer silence is treated as a deadlock.
    */
   async awaitShutdown(shutdown: Promise<void>): Promise<void> {
     const call = currentCall.getStore()
@@ -150,7 +154,7 @@ export class Runner {
         assignor: assigners.map((assigner) => toAssignor(assigner, topics, this.fail)),
         onMembership: (event) => this.onMembership(event),
         onFetch: (event) => this.onFetch(event),
-        // The group is eager, so each change assigns or revokes everything.
+        // Rebalancing is eager, so each event assigns or revokes all partitions.
         onRebalance: ({ assigned }) => this.controls.setAssignment(assigned),
         onRevoke: () => this.autoCommitOrLog(),
       })
@@ -172,13 +176,16 @@ export class Runner {
     return this.failure
   }
 
-  /** An error during a shutdown is not a crash: the message is delivered again at the next start. */
+  /** Crashes the consumer. An error during shutdown is ignored, and its message is redelivered at the next start. */
   private readonly fail = (error: unknown): void => {
     if (!this.isStopping) this.failure = this.deps.session.failure(error ?? new Error(String(error)))
     void this.close()
   }
 
-  /** The client sends the heartbeats itself, if the event loop gets a turn. Applications also call this long after the batch has ended. */
+  /**
+   * Implements the handler's `heartbeat`. The native client sends heartbeats itself, so it only needs an event loop
+   * turn. Applications may call this long after the batch has ended.
+   */
   private readonly heartbeat = async (batch: PartitionBatch): Promise<void> => {
     this.heartbeatCalls++
     await batch.yieldIfNeeded()
@@ -193,7 +200,10 @@ export class Runner {
     return null
   }
 
-  /** Applications wait for an `offsetLag` of 0 to know that they have read everything. */
+  /**
+   * Emits batch events for offsets without records, because applications wait for an `offsetLag` of 0 to know that they
+   * have read everything.
+   */
   private readonly onSkipped = async (skipped: SkippedOffsets): Promise<void> => {
     const { emitter } = this.deps.session
     const description = describeBatch(skipped)
@@ -260,7 +270,8 @@ export class Runner {
       this.controls.setAssignment([])
       session.logger.warn('The group is rebalancing, re-joining', { groupId, memberId })
       this.announce(async () => {
-        // Listeners discard buffered messages, past which a running handler would still commit.
+        // Wait for the handlers first. Listeners discard buffered messages, and a running handler could commit past
+        // them.
         await Promise.all(this.calls)
         session.emitter.emit(EVENTS.REBALANCING, { groupId, memberId })
       })
@@ -283,7 +294,8 @@ export class Runner {
       groupProtocol: assignor,
       duration: Date.now() - this.joinStartMs,
     }
-    // Applications send a request as soon as they have joined, and expect its reply even without `fromBeginning`.
+    // Wait for the start positions. Applications send a request right after `GROUP_JOIN`, and expect to consume the
+    // reply even without `fromBeginning`.
     await waitAtMost(this.consumer.positionsKnown(), POSITIONS_WAIT_MS)
     if (this.isStopping) return
     emitter.emit(EVENTS.GROUP_JOIN, payload)
@@ -305,7 +317,7 @@ export class Runner {
 
   private onFetch(event: FetchEvent): void {
     const { emitter } = this.deps.session
-    // A string, although it is declared as a number, as in kafkajs.
+    // As in KafkaJS, the node ID is a string despite its declared type.
     const nodeId = String(event.broker)
     if (event.type === 'request') emitter.emit(EVENTS.FETCH_START, { nodeId })
     else

@@ -7,7 +7,7 @@ import type { IHeaders, Offsets, TopicPartitions, Untyped } from '../types.ts'
 import type { PartitionAssigner } from './assigners.ts'
 import type * as events from './events.ts'
 
-/** Times are milliseconds. */
+/** The options of `kafka.consumer`. Times are in milliseconds. */
 export interface ConsumerConfig {
   /** The name of the consumer group. Its members share the partitions and the committed offsets. */
   groupId: string
@@ -22,8 +22,8 @@ export interface ConsumerConfig {
   /** How many bytes a broker collects before it responds to a fetch, for at most `maxWaitTimeInMs`. Default 1. */
   minBytes?: number
   /**
-   * Limits how many bytes are fetched ahead: twice this number, or more if concurrent handlers need it. It also caps
-   * `maxBytesPerPartition`. Default 10 MiB.
+   * Controls prefetching: up to twice this many bytes are buffered, or more if concurrent handlers need it. It also
+   * caps `maxBytesPerPartition`. Default 10 MiB.
    */
   maxBytes?: number
   /** The most bytes of one partition in a fetch. A larger batch is still returned whole. Default 1 MiB. */
@@ -38,9 +38,9 @@ export interface ConsumerConfig {
   allowAutoTopicCreation?: boolean
   /** After how many milliseconds metadata is refreshed, to find new partitions. Default 300000. */
   metadataMaxAge?: number
-  /** A consumer has at most one fetch in flight for each broker, whatever the value. */
+  /** Ignored. A consumer always has at most one fetch in flight per broker. */
   maxInFlightRequests?: number
-  /** How requests are retried before the consumer crashes. It overrides the `retry` of the `Kafka`. */
+  /** How requests are retried before the consumer crashes. Overrides the `retry` option of the `Kafka` instance. */
   retry?: RetryOptions
 }
 
@@ -54,7 +54,7 @@ export type OffsetsByTopicPartition = Offsets
 
 type MessageFields = Record<'key' | 'value', Buffer | null> & { offset: string; timestamp: string; attributes: number }
 export type RecordBatchEntry = MessageFields & { headers: IHeaders; size?: never }
-/** The format before Kafka 0.11, which is never delivered. */
+/** A message in the format used before Kafka 0.11. This package never delivers one. */
 export type MessageSetEntry = MessageFields & { size: number; headers?: never }
 export type KafkaMessage = RecordBatchEntry | MessageSetEntry
 
@@ -75,7 +75,7 @@ export type Batch = TopicPartition & {
 }
 
 interface HandlerControls {
-  /** Rejects while the group waits for this handler to end. */
+  /** Lets the client send heartbeats. Rejects if a rebalance is waiting for this handler to finish. */
   heartbeat: () => Promise<void>
   /** Pauses the partition, and returns a function that resumes it. */
   pause: () => () => void
@@ -89,7 +89,10 @@ export interface EachBatchPayload extends HandlerControls {
   batch: Batch
   /** Marks the messages up to and including this offset as handled. */
   resolveOffset: (offset: string) => void
-  /** Without offsets, commits only if `autoCommitInterval` or `autoCommitThreshold` is reached. */
+  /**
+   * Commits the given offsets. Without arguments, commits only if `autoCommitInterval` or `autoCommitThreshold` is
+   * reached.
+   */
   commitOffsetsIfNecessary(this: void, offsets?: Offsets): Promise<void>
   /** The offsets that are resolved but not committed yet, as `commitOffsetsIfNecessary` takes them. */
   uncommittedOffsets: () => OffsetsByTopicPartition
@@ -109,7 +112,7 @@ export type ConsumerRunConfig = {
   eachMessage?: EachMessageHandler
   /** Called with the fetched messages of one partition. It is ignored if there is an `eachMessage`. */
   eachBatch?: EachBatchHandler
-  /** Whether `eachBatch` has handled all messages when it returns. Default true. */
+  /** Whether all messages of a batch count as handled when `eachBatch` returns. Default true. */
   eachBatchAutoResolve?: boolean
   /** The number of partitions whose handlers may run at the same time. Default 1. */
   partitionsConsumedConcurrently?: number
@@ -160,7 +163,7 @@ export type Consumer = {
   resume(topics: TopicSelection[]): void
   /** The paused partitions among those that are assigned to this member. */
   paused(): TopicPartitions[]
-  /** Moves the position in a partition, once that is assigned. The offset `-2` is the earliest, and `-1` the latest. */
+  /** Seeks in a partition, as soon as it is assigned. The offset `-2` means earliest, and `-1` latest. */
   seek(position: TopicPartitionOffset): void
   /** Commits the offsets of the next messages to read. It does not move the position. */
   commitOffsets(offsets: TopicPartitionOffsetAndMetadata[]): Promise<void>
@@ -191,6 +194,9 @@ export type Consumer = {
   on(name: Name<'REQUEST_TIMEOUT'>, listener: Listener<RequestTimeoutEvent>): () => void
   on(name: Name<'REQUEST_QUEUE_SIZE'>, listener: Listener<RequestQueueSizeEvent>): () => void
   on(name: Name<keyof events.ConsumerEvents>, listener: Listener<InstrumentationEvent<Untyped>>): () => void
-  /** The client of `@millrace/client`. A crash and `disconnect` close it. Optional in the type, so that test doubles need none. */
+  /**
+   * Returns the underlying `@millrace/client` client, which a crash or `disconnect` closes. The method is declared
+   * optional, so that test doubles can omit it.
+   */
   native?(): Client
 }

@@ -10,7 +10,10 @@ function builtIn(name: string): () => never {
   }
 }
 
-/** Packages such as kafkajs-snappy register here. That is accepted and has no effect, because the client has all four codecs. */
+/**
+ * The codec registry for packages such as kafkajs-snappy. Registering has no effect, because all four codecs are built
+ * in.
+ */
 export const CompressionCodecs: Record<1 | 2 | 3 | 4, () => Untyped> = {
   [CompressionTypes.GZIP]: () => ({
     compress: ({ buffer }: { buffer: Buffer }) => promisify(gzip)(buffer),

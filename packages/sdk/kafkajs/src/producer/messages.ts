@@ -8,7 +8,7 @@ import type { RecordMetadata, SendSettings, TopicMessages } from './types.ts'
 const ACKS: Readonly<Record<number, SendOptions['acks']>> = { [-1]: 'all', 0: 0, 1: 1 }
 const CODECS = ['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const
 const TIMEOUT_MS = 30_000
-/** Consumed messages can have it, and applications forward them. */
+/** The timestamp of a message that has none. It is accepted, because applications forward consumed messages. */
 const NO_TIMESTAMP = -1
 
 export function checkMessages({ topic, messages }: TopicMessages): void {
@@ -22,7 +22,7 @@ export function checkMessages({ topic, messages }: TopicMessages): void {
       )
 }
 
-/** Undefined for the defaults, with which the client is fastest. */
+/** Converts the settings of a send. Returns undefined for the defaults, which selects the native client's fast path. */
 export function toSendOptions(settings: SendSettings, isIdempotent: boolean): SendOptions | undefined {
   const acks = ACKS[settings.acks ?? -1]
   if (isIdempotent && acks !== 'all')
@@ -41,7 +41,10 @@ export function toSendOptions(settings: SendSettings, isIdempotent: boolean): Se
     : { acks, compression, requestTimeoutMs }
 }
 
-/** Throws `TypeError` for an invalid message. The client would send the other messages of the call. */
+/**
+ * Converts a message, and throws `TypeError` if it is invalid. Validating here fails the whole call, whereas the native
+ * client would still send the other messages.
+ */
 export function toRecord(message: Message, topic: string, partition: number | string, nowMs: number): ProducerRecord {
   const given = message.timestamp ? Math.trunc(Number(message.timestamp)) : NO_TIMESTAMP
   const timestamp = given === NO_TIMESTAMP ? nowMs : given
@@ -68,7 +71,7 @@ function toHeaders(headers: IHeaders): ProducerHeaders {
   return list
 }
 
-/** One entry for each partition, in the order of topics and partition numbers. */
+/** Builds the result of a send: one entry per partition, ordered by topic and partition. */
 export function toRecordMetadata(producer: Producer, sent: readonly SentRecord[]): RecordMetadata[] {
   const describe = ({ topic, partition, offset, timestamp }: SentRecord): RecordMetadata => {
     const log = producer.partitionLog(topic, partition)

@@ -6,7 +6,10 @@ import type { ProducerConfig } from './types.ts'
 
 const MIN_DELIVERY_TIMEOUT_MS = 120_000
 const RECONNECT_MS = 250
-/** kafkajs retries a connection within each retry of a send, so applications expect a send to outlast a failover that takes longer than its backoffs. */
+/**
+ * A send tolerates an outage for this multiple of its total backoff. KafkaJS retries the connection within each send
+ * retry, so applications expect a send to outlast its backoffs.
+ */
 const OUTAGE_FACTOR = 3
 
 /** The options of the client's producers. Throws an error that names an invalid option. */
@@ -32,7 +35,10 @@ export function producerOptions(
   }
 }
 
-/** Only attempts that reached a broker count as retries. The others cannot cause duplicates, and are limited by time. */
+/**
+ * Builds the native retry policy. Only attempts that reached a broker count toward `retries`. Other attempts cannot
+ * cause duplicates, and are limited by time.
+ */
 function retryDelay(retry: Retry): (attempt: FailedAttempt) => number | null {
   const outageMs = OUTAGE_FACTOR * retryBudgetMs(retry)
   return ({ wasSent, sendCount, unreachableMs }) => {

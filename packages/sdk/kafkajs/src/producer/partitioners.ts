@@ -18,7 +18,10 @@ function hashing(hash: 'murmur2' | 'kafkajs-legacy'): ICustomPartitioner {
   }
 }
 
-/** Takes the partitions of each topic in turn, from a random one. Those without a leader are skipped, unless none has one. */
+/**
+ * Cycles through each topic's partitions from a random start. Leaderless partitions are skipped, unless all are
+ * leaderless.
+ */
 function rotation(): (topic: string, partitions: readonly PartitionMetadata[]) => number {
   const positions = new Map<string, number>()
   return (topic, partitions) => {

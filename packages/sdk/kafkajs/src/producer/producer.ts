@@ -19,10 +19,10 @@ import type {
   Transaction,
 } from './types.ts'
 
-/** Sends that are still pending this long after `disconnect` fail, because their retries may be unlimited. */
+/** How long `disconnect` waits for pending sends before failing them. Their retries may be unlimited. */
 const DISCONNECT_TIMEOUT_MS = 30_000
 
-/** Tracers replace the methods of the result, so none of them uses `this` or calls another. */
+/** Creates a producer. Its methods neither use `this` nor call each other, because tracers replace them. */
 export function createProducer(context: KafkaContext, config: ProducerConfig = {}): Producer {
   const session = new Session(context, { role: 'producer', retry: config.retry, metadataMaxAge: config.metadataMaxAge })
   const adapter = new ProducerAdapter(context, session, config)
@@ -39,12 +39,14 @@ export function createProducer(context: KafkaContext, config: ProducerConfig = {
   }
 }
 
-/** What exists from the first use after `connect` until `disconnect`. */
+/** The state of a connected producer, created on first use after `connect` and dropped by `disconnect`. */
 interface Connected {
   readonly router: Router
   readonly options: ProducerOptions
   readonly producer: NativeProducer
-  /** Created for the first transaction, because that fences other producers with its id. */
+  /**
+   * The transactional producer. It is created only at the first transaction, because it fences others with the same ID.
+   */
   transactional?: NativeProducer
   handle?: TransactionHandle
 }
@@ -120,7 +122,7 @@ class ProducerAdapter {
       return translate(error)
     })
     if (this.disconnecting !== null) {
-      // The client would not close before the application ends it.
+      // Abort the new transaction, or the disconnect would wait for the application to end it.
       await handle.abort().catch(() => undefined)
       throw disconnectingError()
     }

@@ -23,13 +23,16 @@ export interface RouterOptions {
 
 type Write<T> = (records: readonly ProducerRecord[]) => Promise<T>
 
-/** Runs the application's partitioner, which needs the metadata of the topic. While a call waits for that, later calls for its topics wait behind it. */
+/**
+ * Runs the application's partitioner. If a send has to wait for topic metadata, later sends to the same topics queue
+ * behind it.
+ */
 export class Router {
   private readonly client: Client
   private readonly options: RouterOptions
   private readonly partitions = new WeakMap<TopicMetadata, PartitionMetadata[]>()
   private readonly lookups = new Map<string, Promise<TopicMetadata>>()
-  /** By topic: resolves when the last waiting call has passed on its records, or failed. */
+  /** For each topic, a promise that resolves when the last queued send has passed on its records or failed. */
   private readonly waiting = new Map<string, Promise<void>>()
 
   constructor(client: Client, options: RouterOptions) {
@@ -45,12 +48,15 @@ export class Router {
       : write(this.toRecords(batch, topics as TopicMetadata[]))
   }
 
-  /** Resolves when no earlier call waits any more. */
+  /** Resolves when all sends that are waiting for metadata have been routed or have failed. */
   async drained(): Promise<void> {
     await Promise.all(this.waiting.values())
   }
 
-  /** Lets the cluster recreate a topic that was deleted while records were waiting for it. If that fails, the records report it. */
+  /**
+   * Triggers auto-creation of a topic that was deleted while records were queued for it. A failure surfaces as the
+   * records' error.
+   */
   restore(topic: string): void {
     if (this.options.createsTopics && this.client.cachedMetadata(topic) === null)
       this.lookUp(topic).catch(() => undefined)
@@ -68,7 +74,7 @@ export class Router {
     for (const { topic } of batch) this.waiting.set(topic, turn.promise)
     try {
       await Promise.allSettled([lookups, ...earlier])
-      // Not awaited: the next call must not wait for the acknowledgement.
+      // The write is not awaited, so that the next send does not wait for this acknowledgement.
       return write(this.toRecords(batch, await lookups))
     } finally {
       for (const { topic } of batch) if (this.waiting.get(topic) === turn.promise) this.waiting.delete(topic)
@@ -76,7 +82,10 @@ export class Router {
     }
   }
 
-  /** A call outlasts the same outage here as in a batch. A single lookup is shorter, and may have begun long before the call. */
+  /**
+   * Retries the metadata lookup for as long as a batch would be retried. A single lookup times out sooner, and may have
+   * started long before this send.
+   */
   private async waitForMetadata(topic: string): Promise<TopicMetadata> {
     const startedAt = performance.now()
     for (;;) {
@@ -117,7 +126,7 @@ export class Router {
   }
 }
 
-/** The application may reuse the argument and its array as soon as `send` returns. */
+/** Copies a send's argument, because the application may reuse it and its array as soon as `send` returns. */
 function snapshot({ topic, messages }: TopicMessages): TopicMessages {
   return { topic, messages: [...messages] }
 }

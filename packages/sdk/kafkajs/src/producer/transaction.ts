@@ -7,16 +7,20 @@ import type { Offsets } from '../types.ts'
 
 const ABORTED = new KafkaJSNonRetriableError('The transaction was aborted')
 
-/** Holds a transaction of the client open, whose function waits until the application commits or aborts. */
+/**
+ * Adapts the native callback-based transaction to KafkaJS: the callback waits until the application commits or aborts.
+ */
 export class TransactionHandle {
   /** Resolves when records can be sent. */
   readonly opened: Promise<NativeTransaction>
   private readonly decision = Promise.withResolvers<unknown>()
   private readonly sends = new Set<Promise<unknown>>()
   private readonly outcome: Promise<void>
-  /** By group and partition. */
+  /** The offsets to commit, by group and partition. */
   private readonly offsets = new Map<string, Map<string, NewOffset>>()
-  /** `failed` means that the client has aborted it, and `undecided` that it may be committed. */
+  /**
+   * `failed` means that the native client has aborted the transaction, and `undecided` that it may have been committed.
+   */
   private state: 'open' | 'ending' | 'failed' | 'undecided' | 'ended' = 'open'
 
   constructor(producer: Producer, committed: TransactionOffsets) {
@@ -46,7 +50,10 @@ export class TransactionHandle {
     return this.state === 'open'
   }
 
-  /** The next transaction would first complete an undecided commit, whose work the application is probably repeating. */
+  /**
+   * Throws if the last commit's outcome is unknown. A new transaction would first complete that commit, while the
+   * application is probably repeating the same work.
+   */
   checkDecided(): void {
     if (this.state !== 'undecided') return
     const message =
@@ -74,7 +81,7 @@ export class TransactionHandle {
       }
   }
 
-  /** The client does not know of a send that still waits for metadata, but the commit depends on it too. */
+  /** Makes the commit wait for a send, which the native client does not see while the send is waiting for metadata. */
   track(send: Promise<unknown>): void {
     const forget = (): void => void this.sends.delete(send)
     this.sends.add(send)
@@ -93,7 +100,10 @@ export class TransactionHandle {
     await this.outcome
   }
 
-  /** Rejects after a failed commit and when fenced, as in kafkajs. A handler whose `catch` only aborts would otherwise skip its message. */
+  /**
+   * Aborts the transaction. As in KafkaJS, it rejects after a failed commit or when fenced. Otherwise a handler that
+   * only aborts in its `catch` would succeed and skip its message.
+   */
   async abort(): Promise<void> {
     if (this.state !== 'failed' && this.state !== 'undecided') {
       this.checkActive()

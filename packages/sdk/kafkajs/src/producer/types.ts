@@ -32,13 +32,13 @@ export interface ProducerConfig {
   maxInFlightRequests?: number
   /** Creates the function that chooses the partition of a message. Default `Partitioners.DefaultPartitioner`. */
   createPartitioner?: ICustomPartitioner
-  /** How sends are retried. It overrides the `retry` of the `Kafka`. */
+  /** How sends are retried. Overrides the `retry` option of the `Kafka` instance. */
   retry?: RetryOptions
 }
 
 /** The settings of one call. */
 export interface SendSettings {
-  /** Who must have the messages: all in-sync replicas (-1, the default), the leader (1), or nobody (0). */
+  /** The required acknowledgements: all in-sync replicas (-1, the default), the leader (1), or none (0). */
   acks?: number
   /** The codec that compresses the messages. Default `CompressionTypes.None`. */
   compression?: CompressionTypes
@@ -58,7 +58,7 @@ export interface ProducerBatch extends SendSettings {
   topicMessages?: TopicMessages[]
 }
 
-/** The result of a call for one partition. `baseOffset` is the offset of its first message there. */
+/** The result of a send for one partition. `baseOffset` is the offset of the send's first message in that partition. */
 export type RecordMetadata = { topicName: string; partition: number; errorCode: number } & Partial<
   Record<'baseOffset' | 'logAppendTime' | 'logStartOffset' | 'offset' | 'timestamp', string>
 >
@@ -77,7 +77,7 @@ export type Sender = {
 export type Transaction = Sender & {
   /** Adds offsets, which are sent with the commit. */
   sendOffsets(offsets: { consumerGroupId: string } & Offsets): Promise<void>
-  /** Waits for all messages. If one was not written, it aborts the transaction and rejects. */
+  /** Waits for all messages and commits. If any message was not written, aborts the transaction and rejects. */
   commit(): Promise<void>
   /** Aborts the transaction. Consumers skip its messages, unless they have `readUncommitted`. */
   abort(): Promise<void>

@@ -8,7 +8,7 @@ import { format, Transcript } from './transcript.ts'
 interface Context {
   readonly library: Library
   readonly choices: Choices
-  /** Also the name of the group whose offsets the calls change. */
+  /** The topic's name, which is also the name of the group whose offsets the calls change. */
   readonly topic: string
   readonly producer: Producer
   readonly transactional: Producer
@@ -28,7 +28,7 @@ function generateMessage(choices: Choices): Message {
   const text = (): string => `größe-${choices.below(1_000)}`
   const data = (): string | Buffer => choices.pick([text(), text(), Buffer.from(text()), ''])
   return {
-    // Records with neither a key nor a partition begin at a random partition.
+    // Always set a key or a partition, because other records would go to a random partition.
     ...(choices.oneIn(3) ? { partition: choices.below(PARTITIONS) } : { key: data() }),
     ...(choices.oneIn(2) ? { headers: { single: data(), repeated: choices.list(0, 3, data) } } : {}),
     value: choices.oneIn(6) ? null : data(),
@@ -118,7 +118,7 @@ const CALLS: Readonly<Record<string, (context: Context) => Promise<unknown>>> = 
   deleteUnknownGroup: ({ admin }) => admin.deleteGroups(['unknown']),
 }
 
-/** Calls that write are more frequent, so that the others have something to find. */
+/** Writing calls are listed several times, so that the reading calls have data to find. */
 const CALL_NAMES = [...Object.keys(CALLS), 'send', 'send', 'send', 'transaction', 'transaction']
 
 export async function runCalls(

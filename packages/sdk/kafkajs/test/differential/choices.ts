@@ -2,7 +2,7 @@ import { SeededRandom } from '@millrace/runtime'
 
 /** The random choices from which a program is generated. */
 export class Choices extends SeededRandom {
-  /** Includes both bounds. */
+  /** Returns a random integer from `min` to `max`, inclusive. */
   between(min: number, max: number): number {
     return min + this.below(max - min + 1)
   }

@@ -3,7 +3,10 @@
 import type { Choices } from './choices.ts'
 
 export const RETRIES = 2
-/** The handler can leave these records before the last one unresolved. None of them follows a gap, where the libraries commit different but equivalent offsets. */
+/**
+ * How many records before the last one the handler may leave unresolved. These never follow an offset gap, where the
+ * two libraries commit different but equivalent offsets.
+ */
 const FAILING_RECORDS = 3
 
 export interface Write {
@@ -22,7 +25,7 @@ export interface PartitionPlan {
   /** The round ends when every partition has delivered this offset. */
   readonly lastOffset: number
   readonly deleteBefore: number | null
-  /** Applied immediately after the call of `run`. */
+  /** The offset to seek to right after calling `run`, if any. */
   readonly initialSeek: number | null
   readonly actions: Record<number, Action>
 }
@@ -41,14 +44,14 @@ interface RoundOptions {
   readonly end: 'stop' | 'disconnect'
 }
 
-/** From one call of `run` to the consumer's stop. */
+/** One round of a program, from a call of `run` until the consumer stops. */
 export interface Round extends RoundOptions {
   readonly partitions: readonly PartitionPlan[]
 }
 
 export interface ConsumerProgram {
   readonly partitions: number
-  /** Markers and aborted records leave gaps between the offsets of messages. */
+  /** Whether transactions are written, whose markers and aborted records leave gaps in the offsets. */
   readonly hasTransactions: boolean
   readonly readUncommitted: boolean
   readonly rounds: readonly Round[]
@@ -84,7 +87,7 @@ function generateRound(
     handler: choices.pick(['eachMessage', 'eachBatch']),
     writeKinds: hasTransactions ? ['plain', 'committed', 'aborted'] : ['plain'],
     autoCommit,
-    // With several partitions, the effects of a threshold and of an interruption depend on which one is handled first.
+    // Use thresholds and interruptions only with one partition. With more, their effect depends on the handling order.
     autoCommitThreshold: logs.length === 1 && autoCommit ? choices.pick([null, hasTransactions ? 1 : 3]) : null,
     interruption: logs.length === 1 && choices.oneIn(2) ? choices.pick(INTERRUPTIONS) : null,
     eachBatchAutoResolve: choices.oneIn(2),
@@ -94,7 +97,8 @@ function generateRound(
     end: choices.pick(['stop', 'disconnect']),
   }
   const partitions = logs.map((log) => generatePartition(choices, options, log))
-  // Successes do not reset the retry count of kafkajs, so a round has either one lasting failure or few brief ones.
+  // KafkaJS does not reset its retry count after a success, so a round has one lasting failure or only a few brief
+  // ones.
   const failures = choices.list(0, RETRIES, (): Action => ({ kind: 'throw', error: 'retriable', times: 1 }))
   const returns = choices.list(0, 2, (): Action => ({ kind: 'return' }))
   for (const action of [...returns, ...(options.interruption === null ? failures : [options.interruption])]) {
@@ -110,13 +114,14 @@ function generatePartition(choices: Choices, options: RoundOptions, log: LogOffs
     kind: choices.pick(options.writeKinds),
     count: choices.between(1, 4),
   }))
-  // `eachMessage` passes a trailing marker only with a later fetch, which would race with the stop.
+  // Only `eachBatch` programs end with a marker. `eachMessage` needs another fetch to pass it, which would race with
+  // the stop.
   const endsWithMarker = options.handler === 'eachBatch' && choices.pick(options.writeKinds) !== 'plain'
   writes.push({ kind: endsWithMarker ? 'committed' : 'plain', count: choices.between(2, 4) + FAILING_RECORDS })
   for (const { kind, count } of writes) log.end += count + (kind === 'plain' ? 0 : 1)
   const lastOffset = log.end - (endsWithMarker ? 2 : 1)
 
-  // When kafkajs resets a position, it commits -2. A later commit must replace that.
+  // KafkaJS commits -2 when it resets a position, so allow resets only if a later commit will overwrite that.
   const mayReset = options.autoCommit && options.interruption === null
   const anyOffset = (): number => choices.between(log.start, lastOffset - FAILING_RECORDS - 1)
   const deleteBefore = mayReset && choices.oneIn(4) ? (log.start = anyOffset()) : null

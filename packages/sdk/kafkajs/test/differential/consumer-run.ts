@@ -18,7 +18,7 @@ const PAUSE_MS = 30
 export class ConsumerRun {
   private readonly cluster: TestCluster
   private readonly program: ConsumerProgram
-  /** Also the name of the group. */
+  /** The topic's name, which is also the group's name. */
   private readonly topic: string
   private readonly transcript: Transcript
   private readonly consumer: Consumer
@@ -28,7 +28,10 @@ export class ConsumerRun {
   /** The functions that resume paused partitions. */
   private readonly paused = new Map<number, () => void>()
   private readonly background: Promise<unknown>[] = []
-  /** From a seek to the next batch. The libraries store the same offset meanwhile, but report different commits. */
+  /**
+   * True from a seek until the next batch. Commit events are ignored meanwhile, because the two libraries store the
+   * same offset but report it differently.
+   */
   private isSeeking = false
 
   constructor(library: Library, cluster: TestCluster, topic: string, program: ConsumerProgram) {
@@ -54,7 +57,7 @@ export class ConsumerRun {
     const { topic, transcript } = this
     const { admin } = this.cluster.client
     await admin.createTopic({ name: topic, partitions: this.program.partitions })
-    // Loads the coordinator, for which the consumer has too few retries.
+    // Load the coordinator first, because the consumer has too few retries to wait for it.
     await admin.groups.offsets(topic)
     try {
       for (this.round of this.program.rounds) {
@@ -90,7 +93,7 @@ export class ConsumerRun {
       transcript.add(`partition ${partition}`, type)
       this.resumeLater(partition)
     })
-    // A commit includes the progress of the other partitions, which depends on timing.
+    // With several partitions, commits are not recorded, because their content depends on timing.
     if (this.program.partitions > 1) return
     consumer.on(events.COMMIT_OFFSETS, ({ type, payload: { topics } }) => {
       if (this.isSeeking) return
@@ -179,7 +182,7 @@ export class ConsumerRun {
     )
   }
 
-  /** Resolves with the action that it has performed. */
+  /** Handles a message, and resolves with the scripted action that was performed, if any. */
   private async handle(payload: EachMessagePayload): Promise<Action | null> {
     const { partition, message } = payload
     const state = this.paused.has(partition) ? ' while paused' : ''
@@ -207,7 +210,7 @@ export class ConsumerRun {
         this.isSeeking = true
         return consumer.seek({ topic, partition, offset: String(action.offset) })
       case 'commit':
-        // It would race with the automatic commits of other partitions.
+        // Skip the manual commit if it would race with the automatic commits of other partitions.
         if (this.round.autoCommit && this.program.partitions > 1) return
         return await consumer.commitOffsets([{ topic, partition, offset: String(action.offset), metadata: 'manual' }])
       case 'pause': {
@@ -222,7 +225,7 @@ export class ConsumerRun {
     }
   }
 
-  /** Called at the end of a batch. The delay gives a faulty consumer the time to deliver from a paused partition. */
+  /** Resumes a paused partition some time after its batch ends, so that a consumer that ignores the pause is caught. */
   private resumeLater(partition: number): void {
     const resume = this.paused.get(partition)
     if (resume === undefined) return

@@ -1,5 +1,5 @@
-// A producer and a changing group on three brokers that fail. Timing decides which records are repeated, so the transcript has what must not depend on
-// it: the order of first deliveries. The run ends only when the group has committed everything.
+// Runs a producer and a changing group against three failing brokers, until the group has committed everything.
+// Redeliveries depend on timing, so the transcript records only the order of first deliveries.
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { TestCluster } from '@millrace/testing'
 import type { Consumer, Kafka, KafkaMessage, Producer } from 'kafkajs'
@@ -11,7 +11,7 @@ const PARTITIONS = 3
 const STEPS = ['join', 'kill', 'cut', 'restart', 'throw', 'leave'] as const
 
 export class FaultRun {
-  /** Failed sends and final crashes. The run recovers from them as an application would, because kafkajs has some. */
+  /** The failed sends and final crashes. They do occur with KafkaJS, so the run recovers as an application would. */
   readonly failures: string[] = []
   private readonly cluster: TestCluster
   private readonly topic: string
@@ -31,7 +31,7 @@ export class FaultRun {
     this.choices = choices
     this.usesBatches = choices.oneIn(2)
     this.transcript = new Transcript(library)
-    // kafkajs retries a dead broker until its retries run out, and only then looks for another one.
+    // Keep the retries short, because KafkaJS exhausts them on a dead broker before it tries another.
     this.kafka = createKafka(library, cluster, { retry: { initialRetryTime: 20, maxRetryTime: 200, retries: 5 } })
     this.producer = this.kafka.producer({ retry: { retries: 1_000 } })
   }
@@ -62,7 +62,7 @@ export class FaultRun {
 
   private async perform(step: (typeof STEPS)[number], node: number, sending: Promise<void>): Promise<void> {
     const { cluster } = this
-    // Requests are in flight when the fault begins.
+    // Wait briefly, so that requests are in flight when the fault begins.
     await sleep(5)
     if (step === 'join') await this.join()
     else if (step === 'leave') await this.leave()
@@ -94,9 +94,9 @@ export class FaultRun {
   }
 
   private async join(): Promise<void> {
-    // A member that could not leave holds its partitions until its session expires.
+    // Use short timeouts, because a member that fails to leave holds its partitions until its session expires.
     const timeouts = { sessionTimeout: 6_000, rebalanceTimeout: 6_000 }
-    // kafkajs also restarts a consumer that was disconnected during its crash.
+    // Restart only current members. KafkaJS would even restart a consumer that was disconnected during its crash.
     const retry = { retries: 5, restartOnFailure: async (): Promise<boolean> => this.members.has(consumer) }
     const consumer: Consumer = this.kafka.consumer({ ...GROUP_TIMES, ...timeouts, retry, groupId: this.topic })
     this.members.add(consumer)

@@ -8,7 +8,7 @@ export type Library = typeof kafkajs
 export const LIBRARIES = { kafkajs, facade: facade as unknown as Library } as const
 export type LibraryName = keyof typeof LIBRARIES
 
-/** No session expires on a busy machine, and members notice a rebalance or a `stop` quickly. */
+/** Group timings with which sessions survive a busy machine, yet members notice a rebalance or `stop` quickly. */
 export const GROUP_TIMES = {
   sessionTimeout: 300_000,
   rebalanceTimeout: 300_000,
@@ -16,7 +16,10 @@ export const GROUP_TIMES = {
   maxWaitTimeInMs: 20,
 }
 
-/** When a socket that kafkajs has closed ends late, kafkajs closes its successor. This hides those late events, which would make a reconnect fail at random. */
+/**
+ * Suppresses the late events of closed sockets. KafkaJS reacts to them by closing the replacement socket, which makes
+ * reconnects fail at random.
+ */
 const connectWithoutLateEvents: kafkajs.ISocketFactory = ({ host, port, onConnect }) => {
   const socket = connect({ host, port }, onConnect)
   const end = socket.end.bind(socket)
@@ -34,7 +37,7 @@ export function createKafka(
   cluster: TestCluster,
   config: Partial<kafkajs.KafkaConfig> = {},
 ): kafkajs.Kafka {
-  // Where brokers fail, kafkajs needs every event of its sockets.
+  // Do not hide events in tests with failing brokers, where KafkaJS needs all of them.
   const hidesLateEvents = Kafka === kafkajs.Kafka && config.ssl === undefined && cluster.bootstrap.length === 1
   return new Kafka({
     brokers: cluster.bootstrap,
@@ -48,7 +51,10 @@ export function createKafka(
   })
 }
 
-/** A commit or an abort returns before its markers are written, and they have offsets too. */
+/**
+ * Whether all transaction markers are written. They occupy offsets, but a commit or abort returns without waiting for
+ * them.
+ */
 export async function areMarkersWritten(cluster: TestCluster): Promise<boolean> {
   const transactions = await cluster.client.admin.transactions.list()
   return !transactions.some(({ state }) => state.startsWith('Prepare'))

@@ -13,7 +13,7 @@ export interface LiveProgram {
   readonly mode: (typeof LIVE_MODES)[number]
   readonly partitions: number
   readonly concurrency: number
-  /** The partition of each message, for each period in which the handlers are busy. */
+  /** The partition of each message, grouped into rounds. The handlers are blocked while a round is written. */
   readonly rounds: readonly (readonly number[])[]
 }
 
@@ -34,8 +34,8 @@ export function generateLiveProgram(mode: LiveProgram['mode'], choices: Choices)
 }
 
 /**
- * Sends messages one by one while the handlers are busy, and counts the work that it takes to catch up. A handler is
- * busy until the round is written, not for a time, so a slow machine does not change what is waiting.
+ * Sends messages one by one while the handlers are blocked, and counts the work needed to catch up. Handlers block
+ * until the round is written rather than for a fixed time, so the result does not depend on machine speed.
  */
 export class LiveRun {
   private readonly cluster: TestCluster
@@ -65,7 +65,7 @@ export class LiveRun {
     })
     try {
       await producer.connect()
-      // The first transaction waits for its coordinator, with a number of retries that depends on the machine.
+      // Run an uncounted transaction first, because its number of retries depends on how fast the coordinator loads.
       await (await producer.transaction()).abort()
       producer.on(producer.events.REQUEST, ({ payload: { apiName } }) => {
         if (apiName === 'EndTxn') counts.commits++

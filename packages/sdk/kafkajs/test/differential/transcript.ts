@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { inspect } from 'node:util'
 import type { Library } from './libraries.ts'
 
-/** Detects a hang. Polls are counted instead of time, so that a busy machine gets longer. */
+/** The limit that detects a hang. It counts polls rather than time, so a busy machine is given longer. */
 const MAX_POLLS = 12_000
 const POLL_INTERVAL_MS = 10
 
@@ -31,7 +31,10 @@ export class Transcript {
     }
   }
 
-  /** The properties by which programs distinguish errors. The texts of the broker's errors are an intended difference. */
+  /**
+   * Returns the properties by which applications distinguish errors. Broker error texts differ on purpose, and are
+   * omitted.
+   */
   describeError(error: unknown): object {
     const { name, message, retriable, type, code, retryCount, errors } = error as Record<string, unknown>
     const classes = Object.entries<unknown>(this.library)
@@ -55,7 +58,7 @@ export class Transcript {
   }
 }
 
-/** One line that distinguishes strings from numbers and Buffers, and ignores the order of keys. */
+/** Formats a value on one line with sorted keys, keeping strings, numbers and Buffers distinguishable. */
 export function format(value: unknown): string {
   return inspect(value, { sorted: true, depth: null, breakLength: Infinity, compact: true })
 }

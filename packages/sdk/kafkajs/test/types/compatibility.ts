@@ -1,4 +1,5 @@
-// Compares declarations with those of the installed kafkajs, by compiling a program that is generated from its list of names.
+// Compares this package's declarations with those of the installed KafkaJS, by compiling a generated check for each
+// name.
 import { execFile } from 'node:child_process'
 import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
@@ -9,7 +10,7 @@ import { promisify } from 'node:util'
 const ROOT = join(import.meta.dirname, '../../../../..')
 export const ORIGINAL: string = createRequire(import.meta.url).resolve('kafkajs/types/index.d.ts')
 
-/** A declaration file also exports the names without `export`. */
+/** Matches declarations with or without `export`, because a declaration file exports both. */
 const DECLARATION = /^(?:export )?(type|interface|class|enum|const|var) (\w+)(<\w+(?:, \w+)?>)?/gm
 const TYPE_ARGUMENTS: Readonly<Record<string, string>> = {
   SASLMechanismOptions: "<'plain'>",
@@ -17,8 +18,8 @@ const TYPE_ARGUMENTS: Readonly<Record<string, string>> = {
   XOR: '<{ a: 1 }, { b: 2 }>',
 }
 
-// Assignability overlooks missing optional properties, `readonly`, and narrower parameters of methods. `Paths` lists what a program can
-// read, leave out or assign, down to a fixed depth.
+// Assignability misses absent optional properties, `readonly`, and narrower method parameters. The `Paths` type covers
+// these by listing what a program can read, omit or assign, down to a fixed depth.
 const PRELUDE = `
 import type * as ours from 'kafkajs'
 import type * as theirs from 'original'
@@ -47,7 +48,8 @@ function checks(): string[] {
     if (kind === 'const' || kind === 'var') return [value]
     return [
       `Assignable<ours.${type}, theirs.${type}>`,
-      // Programs build options and test doubles, but get errors only from constructors. Ours declare more of their fields.
+      // Error classes are checked in one direction only. Ours declare more fields, which is safe because applications
+      // create errors only with the constructors.
       ...(kind === 'class' && name !== 'Kafka' ? [] : [`Assignable<theirs.${type}, ours.${type}>`]),
       `Assignable<Exclude<Paths<theirs.${type}>, Paths<ours.${type}>>, never>`,
       ...(kind === 'class' ? [value] : []),
@@ -61,7 +63,7 @@ export async function typeErrors(entry: string): Promise<string> {
   const isSource = !/\.d\.c?ts$/.test(entry)
   const lines = [...PRELUDE.split('\n'), ...checks().map((check, at) => `export type Check${at} = ${check}`)]
   const config = {
-    // Only declarations have enums.
+    // Skip the enum sample when checking the source, because only the generated declarations have enums.
     ...(isSource && { extends: join(ROOT, 'tsconfig.base.json'), exclude: ['enums.ts'] }),
     compilerOptions: {
       strict: true,

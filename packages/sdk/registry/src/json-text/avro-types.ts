@@ -8,7 +8,7 @@ import { Instant } from '../values/instant.ts'
 import { shortestFloat } from '../values/numbers.ts'
 import { clockText, clockUnits, instantText, instantUnits } from '../values/times.ts'
 
-/** Types of avsc that read a `RecordValue`. */
+/** Creates avsc types that decode to a `RecordValue`. */
 export function exactAvroTypes(avsc: Library): AvroTypes {
   const reading = (type: object, read: (tap: Tap) => unknown): Avsc.Type =>
     Object.create(type, { _read: { value: read } }) as Avsc.Type
@@ -19,10 +19,10 @@ export function exactAvroTypes(avsc: Library): AvroTypes {
   return avroTypes(avsc, { ...timeTypes(avsc), decimal: exactDecimal(avsc) }, primitives)
 }
 
-/** Bytes that are not UTF-8 would all become U+FFFD. */
+/** Reads a string, and rejects invalid UTF-8 instead of replacing it with U+FFFD. */
 function readUtf8(tap: Tap): string | undefined {
   const start = tap.pos
-  // Beyond the end of the bytes there is no text.
+  // `readString` returns undefined if the string runs past the end of the buffer.
   const text = tap.readString() as string | undefined
   if (text?.includes('\uFFFD') !== true) return text
   const end = tap.pos
@@ -42,7 +42,7 @@ function exactDecimal(avsc: Library): LogicalClass {
 }
 
 interface TimeForm {
-  /** Null for an invalid timestamp. */
+  /** Converts a count of time units. Returns null if the time is invalid. */
   readonly value: (units: bigint) => Instant | string | null
   readonly units: (text: string) => bigint | null
 }

@@ -47,7 +47,7 @@ function recordValue(type: Types.RecordType, json: unknown): object {
     const hint = near === null ? '' : `; did you mean ${near}?`
     throw new SchemaMismatch(`has no field ${unknown}${hint}`)
   }
-  // A field may be named `__proto__`.
+  // Use a null prototype, because a field may be named `__proto__`.
   const value = Object.create(null) as Record<string, unknown>
   for (const field of type.fields) {
     if (Object.hasOwn(json, field.name)) value[field.name] = valueAt(field.type, json[field.name], field.name)
@@ -62,11 +62,12 @@ function unionValue(union: Types.UnwrappedUnionType, json: unknown): unknown {
     if (branches.length < union.types.length) return null
     throw mismatch(describeType(union), json)
   }
-  // A string is treated as bytes only where it cannot be a string.
+  // A JSON string is treated as bytes only if the union has no string branch.
   const isText = typeof json === 'string' && branches.some(({ typeName }) => typeName === 'string')
   const possible = isText ? branches.filter(({ typeName }) => !['bytes', 'fixed'].includes(typeName)) : branches
   const named = hasFields(json) ? branches.find((branch) => isNamed(json, branch)) : undefined
-  // A displayed value must round-trip. Values of a wrapped union are displayed with the name of their branch.
+  // Try the named branch first. Wrapped unions are displayed with their branch name, and displayed values must
+  // round-trip.
   const isWrapped = union.typeName === 'union:wrapped'
   const shown = isWrapped && named !== undefined ? branchValue(named, Object.values(json as object)[0]) : null
   if (shown !== null) return wrapBranch(union, shown.branch, shown.value)
@@ -101,7 +102,10 @@ function branchValue(branch: Type, json: unknown): { readonly branch: Type; read
   }
 }
 
-/** If branches are ambiguous, avsc requires their names. Otherwise it selects the branch by value, so a time or decimal must not stay a number or string. */
+/**
+ * Prepares a union value for avsc. An ambiguous union needs the branch name. Otherwise avsc picks the branch by value,
+ * so a time or decimal must not remain a plain number or string.
+ */
 function wrapBranch(union: Types.UnwrappedUnionType, branch: Type, value: unknown): unknown {
   if (union.typeName === 'union:wrapped') return { [branchName(branch)]: value }
   return branch.typeName.startsWith('logical:') ? branch.clone(value) : value

@@ -4,7 +4,7 @@ export function parseBytes(json: unknown, encoding: 'latin1' | 'base64'): unknow
   const [text, form] = typeof base64 === 'string' ? [base64, 'base64' as const] : [json, encoding]
   if (typeof text !== 'string') return json
   const bytes = Buffer.from(text, form)
-  // Other characters would be silently dropped or changed.
+  // Check the round trip, because `Buffer.from` silently drops or changes invalid characters.
   const isWhole = form === 'latin1' ? bytes.toString('latin1') === text : sameBase64(bytes, text)
   return isWhole ? bytes : json
 }

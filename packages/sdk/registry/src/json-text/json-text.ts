@@ -16,12 +16,12 @@ import { exactProtobuf } from './protobuf-form.ts'
 
 export type ExactOptions = AvroOptions & ProtobufOptions & { readonly checkPatterns?: boolean }
 
-/** A language that writes JSON texts and reads exact values. */
+/** A schema language that encodes from JSON text and decodes to lossless values. */
 interface ExactLanguage extends Pick<SchemaLanguage<string>, 'recordName' | 'encoder'> {
   readonly decoder: SchemaLanguage<RecordValue>['decoder']
 }
 
-/** A language whose values are JSON texts. */
+/** Loads a schema language that represents values as JSON text. */
 export async function loadJsonText(type: SchemaType, options: ExactOptions): Promise<SchemaLanguage<string>> {
   const language = await loadExact(type, options)
   return {
@@ -33,7 +33,7 @@ export async function loadJsonText(type: SchemaType, options: ExactOptions): Pro
   }
 }
 
-/** A language whose values are those of the JSON texts, with their types. */
+/** Loads a schema language that represents values as `RecordValue`, the typed form of the JSON text. */
 export async function loadValues(type: SchemaType, options: ExactOptions): Promise<SchemaLanguage<RecordValue>> {
   const language = await loadExact(type, options)
   return {
@@ -84,7 +84,7 @@ async function exactMessages(options: ProtobufOptions): Promise<ExactLanguage> {
   }
 }
 
-/** The regular format validates the value with doubles. The digits are taken from the text. */
+/** Loads a lossless JSON Schema language. Numbers are validated as doubles, but keep the exact digits of the text. */
 async function exactJson(options: ExactOptions): Promise<ExactLanguage> {
   const language = await loadJsonSchema<unknown>(options)
   return {
@@ -108,7 +108,9 @@ async function exactJson(options: ExactOptions): Promise<ExactLanguage> {
   }
 }
 
-/** A number such as 1e999 is written with its digits, so the check must not refuse it as infinite. */
+/**
+ * Replaces infinities, so that a number such as 1e999 is not rejected. It is written with its original digits anyway.
+ */
 function withoutInfinity(_key: string, value: unknown): unknown {
   return isInfinite(value) ? null : value
 }
@@ -125,7 +127,10 @@ function parseText(text: string): RecordValue {
   }
 }
 
-/** JSON can contain a lone surrogate, which UTF-8 would store as U+FFFD. `valueText` escapes only those. */
+/**
+ * Parses JSON and rejects lone surrogates, which UTF-8 would store as U+FFFD. They are found in the output of
+ * `valueText`, which escapes no other surrogates.
+ */
 function parseForUtf8(text: string): RecordValue {
   const value = parseText(text)
   if (text.isWellFormed() && !/\\ud/i.test(text)) return value

@@ -11,7 +11,10 @@ import { shownNamesOf, withShownNames } from '../values/shown-names.ts'
 import { instantText, instantUnits } from '../values/times.ts'
 import { parseBytes } from './bytes.ts'
 
-/** Messages as `RecordValue`. Fields have their ProtoJSON names. ProtoJSON is also accepted as input: declared names, numbers as strings, and Base64. */
+/**
+ * Represents messages as `RecordValue`, with ProtoJSON field names. Input may also use ProtoJSON's other forms:
+ * declared names, numbers as strings, and Base64.
+ */
 export const exactProtobuf: ProtobufForm = {
   exact: true,
   scalar: exactScalar,
@@ -38,14 +41,20 @@ function exactScalar(type: string): Mapping {
   }
 }
 
-/** Where two fields have the same name in JSON, as `line_1` and `line1` do, both keep the declared one. */
+/**
+ * Returns a field's accepted names. Fields with the same JSON name, such as `line_1` and `line1`, keep their declared
+ * names.
+ */
 function fieldNames(field: Field): readonly [string, ...string[]] {
   const { name, protoName, jsonName } = field
   const isShared = (field.parent as Type).fieldsArray.some((other) => other !== field && other.jsonName === jsonName)
   return isShared ? [protoName] : [jsonName, protoName, name]
 }
 
-/** Rejects what encoding would lose: all but one field of a `oneof`. Null is a value only for `google.protobuf.Value`. */
+/**
+ * Rejects a message that sets several fields of a `oneof`, because encoding would keep only one. Null counts as set
+ * only for `google.protobuf.Value`.
+ */
 function wholeMessage(type: Type, plain: Mapping): Mapping {
   const pairs = type.fieldsArray.map((field) => [field.protoName, fieldNames(field)[0]] as const)
   const names = new Map(pairs.filter(([declared, shown]) => declared !== shown))
@@ -68,7 +77,7 @@ function wholeMessage(type: Type, plain: Mapping): Mapping {
   }
 }
 
-/** The numbers of a `Struct` are doubles. */
+/** Converts all numbers in a JSON value to doubles, the only number type of a `Struct`. */
 function toDoubles(json: unknown): unknown {
   if (Array.isArray(json)) return json.map(toDoubles)
   if (hasFields(json)) return Object.fromEntries(Object.entries(json).map(([name, part]) => [name, toDoubles(part)]))
@@ -77,7 +86,10 @@ function toDoubles(json: unknown): unknown {
 
 const SECOND_NANOS = 10n ** 9n
 
-/** With three fractional digits if that is enough, otherwise nine. An invalid timestamp stays a message. */
+/**
+ * Maps a timestamp to a time with three fractional digits, or nine if necessary. An invalid timestamp stays a plain
+ * message.
+ */
 function timestamp(plain: Mapping): Mapping {
   return {
     read: (message) => {
@@ -96,7 +108,7 @@ function timestamp(plain: Mapping): Mapping {
   }
 }
 
-/** A message with `seconds` and `nanos`, which can also be written as `1.5s`. */
+/** Maps a duration to `seconds` and `nanos`. Input may also be a string such as `1.5s`. */
 function duration(plain: Mapping): Mapping {
   return {
     read: (message) => plain.read(message),
@@ -110,8 +122,8 @@ function duration(plain: Mapping): Mapping {
 }
 
 /**
- * The fields of the message inside, beside its `@type`; one of Google's own types is in `value`. A message that the schema does not have, or that cannot
- * be decoded, remains `type_url` and the bytes in `value`.
+ * Maps an `Any` to its `@type` plus the inner message's fields. A well-known Google type goes into `value` instead. An
+ * unknown or undecodable message stays as `type_url` and the raw `value`.
  */
 function any(type: Type, plain: Mapping, mappings: MessageMappings): Mapping {
   const known = new Map(listMessages(type.root).map((one) => [one.fullName.slice(1), one]))
@@ -128,7 +140,7 @@ function any(type: Type, plain: Mapping, mappings: MessageMappings): Mapping {
           return withShownNames({ '@type': typeUrl, ...content }, shownNamesOf(content))
         }
       } catch {
-        // The bytes are shown instead.
+        // If the inner message cannot be decoded, show its raw bytes.
       }
       return { type_url: typeUrl, value }
     },

@@ -29,7 +29,10 @@ const PLAIN: Readonly<Record<string, TypeText>> = {
   'logical:timestamp-micros': 'Date',
 }
 
-/** The types as avsc has read the schema, because it decides where the values of a union have the name of their branch. */
+/**
+ * Derives TypeScript types from the compiled avsc types, because these determine which unions wrap values in a branch
+ * name.
+ */
 export async function describeAvro(schema: Schema): Promise<Description> {
   const { default: avsc } = await import('avsc')
   const declarations = new Map<string, Declaration>()
@@ -43,7 +46,7 @@ export async function describeAvro(schema: Schema): Promise<Description> {
     const name = type.name ?? ''
     if (!declarations.has(name)) {
       const { doc } = type as { readonly doc?: string }
-      // Records may be recursive.
+      // Register a placeholder first, because a record may refer to itself.
       declarations.set(name, { words: name.split('.'), text: '', doc })
       declarations.set(name, { words: name.split('.'), text: bodyOf(type), doc })
     }

@@ -1,15 +1,15 @@
 /** A TypeScript type. Other declarations appear in it as `\0KEY\0`, because their names are chosen last. */
 export type TypeText = string
 
-/** A type that gets a name. */
+/** A named type in the generated TypeScript. */
 export interface Declaration {
-  /** The components of its name, used from last to first as needed: `['shop', 'Order']`. */
+  /** The parts of the type's name, such as `['shop', 'Order']`. Leading parts are used only to avoid collisions. */
   readonly words: readonly string[]
   readonly text: TypeText
   readonly doc?: string | undefined
 }
 
-/** What a schema describes: the type of its values, and those that it uses by their keys. */
+/** The TypeScript description of a schema: its value type, and the declarations that this type uses, by key. */
 export interface Description {
   readonly type: TypeText
   readonly declarations: ReadonlyMap<string, Declaration>
@@ -70,15 +70,18 @@ function indent(text: string): string {
   return text.replaceAll(/^(?=.)/gm, '  ')
 }
 
-/** A declaration as a schema has it, with all that it uses. */
+/** A declaration together with the subject that it comes from. */
 interface Known extends Declaration {
   readonly key: string
   readonly subject: string
-  /** Equal for equal types of several schemas. */
+  /** A fingerprint that is the same for identical types in different schemas. */
   readonly identity: string
 }
 
-/** Writes declarations under names that do not collide, and returns the types of the descriptions with these names. */
+/**
+ * Gives all declarations unique names. Returns their source text, and each description's type with those names filled
+ * in.
+ */
 export function nameDeclarations(descriptions: ReadonlyMap<string, Description>): {
   readonly source: string
   readonly types: ReadonlyMap<string, string>
@@ -103,7 +106,7 @@ export function nameDeclarations(descriptions: ReadonlyMap<string, Description>)
     seen.add(identity)
     const name = names.get(identity) ?? ''
     const type = written(subject, text)
-    // The first brace is closed at the end.
+    // Use an interface if the type is a single object type, that is, if its first brace closes at the very end.
     const isInterface = type.startsWith('{\n') && type.indexOf('\n}') === type.length - 2
     return `${docText(doc)}export ${isInterface ? `interface ${name} ${type}` : `type ${name} = ${type}`}\n`
   })
@@ -131,7 +134,7 @@ const TAKEN = new Set(
   ),
 )
 
-/** Every type gets the shortest name that no other one has: `Order`, `ShopOrder`, `OrdersValueShopOrder`. */
+/** Gives each type its shortest unique name, trying `Order`, then `ShopOrder`, then `OrdersValueShopOrder`. */
 function assignNames(known: readonly Known[]): ReadonlyMap<string, string> {
   const types = new Map(known.toReversed().map((one) => [one.identity, one]))
   const longest = Math.max(0, ...known.map(({ words }) => words.length)) + 1

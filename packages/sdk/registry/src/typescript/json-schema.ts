@@ -14,9 +14,9 @@ import {
 
 type Part = Readonly<Record<string, unknown>>
 
-/** A schema with those that it refers to. */
+/** A JSON schema document with its references. */
 interface Document {
-  /** The name by which others refer to it; empty for the schema of the subject. */
+  /** The name under which other schemas refer to this one, or an empty string for the root schema. */
   readonly path: string
   readonly root: unknown
   readonly schema: Schema
@@ -27,11 +27,14 @@ const PLAIN: Readonly<Record<string, TypeText>> = {
   boolean: 'boolean',
   string: 'string',
   number: 'number',
-  // One that a number does not hold exactly.
+  // Integers that are too large for a number are decoded as bigint.
   integer: 'number | bigint',
 }
 
-/** The types that the schema allows. Where it has no constraint, or one that TypeScript cannot express, they are wider: `unknown` at worst. */
+/**
+ * Derives TypeScript types from a JSON schema. Constraints that TypeScript cannot express give wider types, at worst
+ * `unknown`.
+ */
 export function describeJsonSchema(schema: Schema, subject: string): Description {
   const describer = new JsonDescriber(subject)
   const root = { path: '', root: parseJson(schema), schema }
@@ -46,7 +49,7 @@ class JsonDescriber {
     this.subject = subject
   }
 
-  /** The part at a JSON pointer, under a name; `unknown` if there is none. */
+  /** Declares a named type for the subschema at a JSON pointer. Returns `unknown` if there is no such subschema. */
   declare(document: Document, pointer: string): TypeText {
     const part = partAt(document.root, pointer)
     if (part === undefined) return 'unknown'
@@ -58,7 +61,7 @@ class JsonDescriber {
       const isSame = pascalCase([around]) === pascalCase([own])
       const words = isSame || own === '' ? [around] : [around, unescapePointer(own)]
       const doc = typeof description === 'string' ? description : undefined
-      // Schemas may be recursive.
+      // Register a placeholder first, because a schema may refer to itself.
       this.declarations.set(key, { words, text: '', doc })
       this.declarations.set(key, { words, text: this.typeOf(part, document), doc })
     }
@@ -99,7 +102,7 @@ class JsonDescriber {
     if (known.length + missing.length === 0) {
       const isMap = typeof others === 'object' && !('patternProperties' in schema)
       const values = isMap ? this.typeOf(others, document) : 'unknown'
-      // A type cannot contain itself through `Record`.
+      // Use an index signature for a type that may be recursive, because TypeScript forbids recursion through `Record`.
       return hasReference(values) ? `{ [key: string]: ${values} }` : `Record<string, ${values}>`
     }
     return objectType([
@@ -113,7 +116,7 @@ class JsonDescriber {
   }
 
   private describeArray({ items, prefixItems }: Part, document: Document): TypeText {
-    // The elements of tuples may be missing, and others may follow.
+    // Tuples become `unknown[]`, because JSON Schema allows missing and additional elements.
     const isList = typeof items === 'object' && !Array.isArray(items) && prefixItems === undefined
     return arrayType(isList ? this.typeOf(items, document) : 'unknown')
   }

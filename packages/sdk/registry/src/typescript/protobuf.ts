@@ -27,7 +27,9 @@ function scalarType(type: string): TypeText {
   return type.endsWith('64') ? 'number | bigint' : 'number'
 }
 
-/** The types of the messages. A record has one that no other message uses. */
+/**
+ * Derives TypeScript types from a .proto file. The value type is the union of the messages that no other message uses.
+ */
 export async function describeProtobuf(schema: Schema): Promise<Description> {
   const { default: protobuf } = await import('protobufjs')
   const file = parseFile(protobuf, schema)
@@ -54,7 +56,7 @@ function describer(
     if (!declarations.has(key)) {
       const words = nameWords(type)
       const doc = type.comment ?? undefined
-      // Messages may be recursive.
+      // Register a placeholder first, because a message may refer to itself.
       declarations.set(key, { words, text: '', doc })
       declarations.set(key, { words, text: body(), doc })
     }
@@ -86,7 +88,10 @@ function describer(
   return { messageType }
 }
 
-/** The package as one word, and each enclosing message: `OrderItem` is more descriptive than `Item`. */
+/**
+ * Returns the parts of a type's name: the package as one word, then the enclosing messages, since `OrderItem` says more
+ * than `Item`.
+ */
 function nameWords(type: Type | Enum): readonly string[] {
   const names = [type.name]
   let { parent } = type

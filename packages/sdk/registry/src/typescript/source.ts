@@ -13,8 +13,8 @@ export interface SubjectSchema {
 const HEADER = '// Values as the formats of @millrace/registry decode them. Written by "millrace schema types".\n'
 
 /**
- * TypeScript with the types of values, as the formats without options decode them. The type `Subjects` has them by the names of the subjects. Throws
- * `SchemaError` for a schema that cannot be used.
+ * Generates TypeScript types for the values that the formats decode with default options. The generated `Subjects` type
+ * maps each subject to its value type. Throws `SchemaError` for an unusable schema.
  */
 export async function typeScriptOf(schemas: readonly SubjectSchema[]): Promise<string> {
   const descriptions = new Map<string, Description>()

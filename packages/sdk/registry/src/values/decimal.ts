@@ -1,10 +1,13 @@
 import { rawJson } from '../exact-json.ts'
 
 const NUMBER = /^([+-]?)(\d*)(?:\.(\d*))?(?:[eE]([+-]?\d+))?$/
-/** No schema type needs more zeros, and `1e999999999` must not be expanded. */
+/**
+ * The limit on the zeros that expanding an exponent may add. It covers every schema type, and guards against
+ * `1e999999999`.
+ */
 const MAX_ZEROS = 20_000
 
-/** `sign` × 0.`digits` × 10^`point`. The digits neither begin nor end with a zero; zero has none. */
+/** The number `sign` × 0.`digits` × 10^`point`. `digits` has no leading or trailing zeros, and is empty for zero. */
 interface NormalizedDecimal {
   readonly sign: -1 | 0 | 1
   readonly digits: string
@@ -13,9 +16,9 @@ interface NormalizedDecimal {
 
 /** A decimal number with all its digits, such as `10.50`. */
 export class Decimal {
-  /** As it was written; always a valid JSON number. */
+  /** The number as it was written, which is always a valid JSON number. */
   readonly text: string
-  /** Whether it is displayed in quotes. Avro decimals are, so that JSON parsers do not round them. */
+  /** Whether the number is displayed in quotes. Avro decimals are quoted, so that JSON parsers do not round them. */
   readonly isQuoted: boolean
 
   /** Creates a decimal from a JSON number; use `parse` for other strings. With `isQuoted`, its JSON is a string. */
@@ -34,13 +37,19 @@ export class Decimal {
     )
   }
 
-  /** A number is taken in its shortest form, so that 0.1 is exactly a tenth. Null for anything that is not a finite number. */
+  /**
+   * Converts a finite number to a decimal, using its shortest form so that 0.1 is exactly a tenth. Returns null for
+   * other values.
+   */
   static of(value: unknown): Decimal | null {
     if (value instanceof Decimal) return value
     return typeof value === 'bigint' || Number.isFinite(value) ? new Decimal(String(value)) : null
   }
 
-  /** Negative if this is the smaller one, 0 for equal values such as 1.50 and 1.5, NaN if `other` is NaN. */
+  /**
+   * Compares by value, so 1.50 equals 1.5. The result is negative if this decimal is smaller, and NaN if `other` is
+   * NaN.
+   */
   compare(other: Decimal | number | bigint): number {
     const exact = Decimal.of(other)
     if (exact === null) return -Math.sign(other as number)
@@ -55,7 +64,10 @@ export class Decimal {
     return normalize(this).digits.length
   }
 
-  /** The same text for all equal values, without an exponent: `1.5` for 1.50 and 15e-1. Null if it would have more than 20,000 zeros. */
+  /**
+   * The canonical text without an exponent, such as `1.5` for both 1.50 and 15e-1. Null if it would need more than
+   * 20,000 zeros.
+   */
   get plainText(): string | null {
     const { sign, digits, point } = normalize(this)
     if (sign === 0) return '0'
@@ -70,7 +82,7 @@ export class Decimal {
     const [a, b] = [normalize(this), normalize(step)]
     if (a.sign === 0 || b.sign === 0) return a.sign === 0
     const zeros = a.point - a.digits.length - (b.point - b.digits.length)
-    // Zeros add the factors 2 and 5, of which each digit of the step has less than four.
+    // Capping the zeros is safe: they add only factors of 2 and 5, and the step has fewer than four of those per digit.
     return (
       zeros >= 0 && (BigInt(a.digits) * 10n ** BigInt(Math.min(zeros, 4 * b.digits.length))) % BigInt(b.digits) === 0n
     )

@@ -2,11 +2,11 @@ import { instantUnits } from './times.ts'
 
 const TIME = /^((?:\d{4}|[+-]\d{6})-\d\d-\d\d)(?:[T ](\d\d:\d\d)(:\d\d(?:\.\d+)?)?(Z|[+-]\d\d:\d\d)?)?$/
 
-/** A point in time with full precision. A date is its midnight in UTC, and a time without a zone is treated as UTC. */
+/** A point in time with full precision. A date stands for midnight UTC, and a time without a zone is treated as UTC. */
 export class Instant {
-  /** Since the Unix epoch. */
+  /** Nanoseconds since the Unix epoch. */
   readonly nanos: bigint
-  /** In ISO 8601, as exact as its type: `2026-01-31`, `2026-01-31T12:00:00.004Z`. */
+  /** The ISO 8601 text, with the precision of the schema's type, such as `2026-01-31` or `2026-01-31T12:00:00.004Z`. */
   readonly text: string
 
   constructor(nanos: bigint, text: string) {
@@ -14,7 +14,10 @@ export class Instant {
     this.text = text
   }
 
-  /** Reads ISO 8601, also with a space before the time, and without zone, seconds or time. Null for other text and for days such as 2026-02-30. */
+  /**
+   * Parses ISO 8601. A space may replace the `T`, and the zone, seconds or whole time may be omitted. Returns null for
+   * other text and for invalid dates such as 2026-02-30.
+   */
   static parse(text: string): Instant | null {
     const [, day, minute = '00:00', second = ':00', zone = 'Z'] = TIME.exec(text) ?? []
     const nanos = day === undefined ? null : instantUnits(`${day}T${minute}${second}${zone}`, 9)

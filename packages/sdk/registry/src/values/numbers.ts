@@ -18,16 +18,20 @@ export function toInteger(json: unknown): unknown {
   return Number.isSafeInteger(Number(text)) ? Number(text) : BigInt(text)
 }
 
-/** The number for a field of a floating-point type; non-numeric values are unchanged. Throws a `SchemaMismatch` if one of the given digits would change. */
+/**
+ * Converts a number for a float or double field, and leaves other values unchanged. Throws `SchemaMismatch` if storing
+ * it would change any of its digits.
+ */
 export function toFloat(json: unknown, type: 'float' | 'double'): unknown {
   if (typeof json === 'string' && /^(?:NaN|-?Infinity)$/.test(json)) return Number(json)
   const given = Decimal.of(json)
   if (given === null) return json
   const stored = type === 'float' ? Math.fround(given.toNumber()) : given.toNumber()
   const shown = type === 'float' ? shortestFloat(stored) : stored
-  // Languages print the same float as 0.1, as 0.100000001 and as 0.10000000149011612.
+  // Accept longer forms too, because languages print the same float as 0.1, 0.100000001 or 0.10000000149011612.
   const longer = (): Decimal => new Decimal(stored.toPrecision(Math.min(given.precision, 100)))
-  // Exactly between two forms, as 2097152.25 is, JavaScript rounds up and others round to the even digit.
+  // Accept a tie that was rounded down. For a value such as 2097152.25, JavaScript rounds up, while other languages
+  // round to even.
   const lower = (): Decimal => new Decimal(stored.toExponential(100).replace(/50*e/, '0e'))
   if (given.compare(shown) === 0) return stored
   if (Number.isFinite(stored) && [longer, lower].some((form) => given.compare(form()) === 0)) return stored

@@ -1,7 +1,10 @@
 import { Decimal } from './decimal.ts'
 import { Instant } from './instant.ts'
 
-/** A key or value, or a part of one, represented losslessly, whatever its format was. Integers are bigints only where a number is not exact. */
+/**
+ * A lossless representation of a key, a value or a part of either, in any format. Integers are bigints only if a number
+ * would be inexact.
+ */
 export type RecordValue =
   | null
   | boolean
@@ -19,18 +22,21 @@ export interface RecordFields {
   readonly [name: string]: RecordValue
 }
 
-/** Whether a value has fields. Decimals, instants, bytes and lists are objects too, and have none. */
+/** Whether a value is an object with fields, as opposed to a primitive, decimal, instant, byte array or list. */
 export function hasFields(value: unknown): value is RecordFields {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) return false
   return !(value instanceof Decimal || value instanceof Instant || value instanceof Uint8Array)
 }
 
-/** Finds every number that `JSON.parse` would change, and a few in strings. Reading the source of each number takes several times as long. */
+/**
+ * Detects numbers whose digits `JSON.parse` would change, with a few false positives inside strings. Text without a
+ * match skips exact parsing, which is several times slower.
+ */
 const CHANGED_NUMBER = /(?:^|[:,[])\s*(?:-?(?:[\d.]{16,}|\d+\.\d*0|[\d.]+[eE][+-]?\d+|0\.0{6}\d*)|-0)\s*(?:[,}\]]|$)/
 
 /**
- * Parses JSON. A number that would be written with other digits, such as `10.50`, becomes a `Decimal`, and a long integer a bigint. Throws like
- * `JSON.parse`.
+ * Parses JSON losslessly. A number whose digits would change, such as `10.50`, becomes a `Decimal`, and a large integer
+ * becomes a bigint. Throws like `JSON.parse`.
  */
 export function parseValue(text: string): RecordValue {
   return (CHANGED_NUMBER.test(text) ? JSON.parse(text, exactNumber) : JSON.parse(text)) as RecordValue
@@ -44,7 +50,9 @@ function exactNumber(_key: string, value: unknown, context?: { readonly source?:
 }
 
 export interface ValueTextOptions {
-  /** `number`: no decimal has quotation marks, for a reader that compares them. Default `shown`. */
+  /**
+   * With `number`, decimals are never quoted, so that they can be compared. The default, `shown`, follows `isQuoted`.
+   */
   readonly decimals?: 'shown' | 'number'
 }
 

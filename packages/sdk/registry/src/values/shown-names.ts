@@ -2,7 +2,7 @@ import type { RecordFields } from './record-value.ts'
 
 const NAMES = new WeakMap<RecordFields, ReadonlyMap<string, string>>()
 
-/** For a decoded Protobuf message: the displayed name of each field by its declared name, where the two differ. */
+/** Maps the declared field names of a decoded Protobuf message to their displayed names, where the two differ. */
 export function shownNamesOf(message: RecordFields): ReadonlyMap<string, string> | undefined {
   return NAMES.get(message)
 }

@@ -1,19 +1,24 @@
 const DAY_SECONDS = 86_400n
 const INSTANT = /^([+-]?\d{4,6}-\d\d-\d\dT\d\d:\d\d:\d\d)(?:\.(\d+))?(Z|[+-]\d\d:\d\d)$/
 
-/** Formats an epoch timestamp as `2026-01-31T12:00:00.004Z`. A second has 10^`digits` units. Null for implausible years. */
+/**
+ * Formats an epoch timestamp, given in units of 10^-`digits` seconds, as `2026-01-31T12:00:00.004Z`. Returns null for
+ * implausible years.
+ */
 export function instantText(units: bigint, digits: number): string | null {
   const { seconds, fraction } = split(units, digits)
   const date = new Date(Number(seconds) * 1000)
   return Number.isNaN(date.getTime()) ? null : date.toISOString().replace(/\.000Z$/, `${fraction}Z`)
 }
 
-/** Parses such a string into units; null if it is malformed, not a calendar date, or finer than the units. */
+/**
+ * The inverse of `instantText`. Returns null if the text is malformed, is not a valid date, or has too much precision.
+ */
 export function instantUnits(text: string, digits: number): bigint | null {
   const [, start, fraction = '', zone] = INSTANT.exec(text) ?? []
   const ms = Date.parse(`${start}${zone}`)
   if (Number.isNaN(ms) || /[^0]/.test(fraction.slice(digits))) return null
-  // `Date.parse` reads February 30 as March 2, and 24:00 as the next day.
+  // Check the round trip, because `Date.parse` accepts February 30 as March 2, and 24:00 as the next day.
   if (new Date(`${start}Z`).toJSON() !== `${start}.000Z`) return null
   return BigInt(ms / 1000) * 10n ** BigInt(digits) + BigInt(`0${fraction.slice(0, digits).padEnd(digits, '0')}`)
 }

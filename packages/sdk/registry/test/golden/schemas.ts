@@ -11,7 +11,7 @@ export const jsonOrder = text('order.json')
 export const protoMoney = text('shop/money.proto')
 export const protoOrders = text('shop/orders.proto')
 
-/** The values of the recorded bytes, under their names in `confluent.json`. */
+/** The values that Confluent's client encoded into `confluent.json`, under the same names. */
 export const values = {
   avro: {
     id: 7,

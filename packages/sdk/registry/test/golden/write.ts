@@ -1,4 +1,4 @@
-// Prints the values of the recorded bytes as this package writes them, for `confluent.py`.
+// Encodes the golden values with this package, and prints the bytes for `confluent.py`.
 import { formats } from './formats.ts'
 import { values } from './schemas.ts'
 

@@ -1,15 +1,19 @@
-// The one rule for whether a default is valid. Readers and the compatibility check both use it.
+// Decides whether an Avro default is valid. Readers and the compatibility check share this code, so they agree.
 import { unwrapNumber } from '../json-text.ts'
 import type { AvroType, Field as AvroField } from './types.ts'
 
-/** The default of a record uses those of its fields, so a small schema can describe a huge one. */
+/**
+ * Limits the work for one default. A record's default includes its fields' defaults, so a small schema can describe a
+ * huge value.
+ */
 const MAX_STEPS = 100_000
 const JAVA_DOUBLE = /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?[fd]?$/i
 const END = Buffer.of(0)
 
 /**
- * The default of a field in Avro's binary encoding. Null if it has no valid one: registries do not validate defaults. A union's default belongs to the
- * first branch that it matches, as in Avro 1.12. `floatsAs` is the type in which floats are written.
+ * Encodes a field's default in Avro's binary format. Returns null if it is missing or invalid, since registries do not
+ * validate defaults. A union's default uses the first matching branch, as in Avro 1.12. `floatsAs` selects how floats
+ * are encoded.
  */
 export function defaultBytes(field: AvroField, floatsAs: 'float' | 'double'): Buffer | null {
   return new DefaultWriter(floatsAs).encodeDefault(field)
@@ -31,7 +35,7 @@ export function writeLong(value: number | bigint): Buffer {
 }
 
 class DefaultWriter {
-  /** The fields whose defaults are being written. One that depends on itself would recurse forever. */
+  /** The fields whose defaults are being encoded, used to detect a default that depends on itself. */
   private readonly open = new Set<AvroField>()
   private readonly floatsAs: 'float' | 'double'
   private readonly onStep: (() => void) | undefined
@@ -99,7 +103,7 @@ function encodeInteger(json: unknown, bits: number): Buffer | null {
   return BigInt.asIntN(bits, BigInt(number)) === BigInt(number) ? writeLong(number) : null
 }
 
-/** JSON has no number for these three, so Avro for Java writes them as strings. */
+/** Encodes a float. JSON has no NaN or infinities, so they are accepted as strings, as Avro for Java writes them. */
 function encodeFloat(json: unknown, type: 'float' | 'double'): Buffer | null {
   const number = json === 'NaN' || json === 'Infinity' || json === '-Infinity' ? json : toNumber(json)
   if (number === null) return null

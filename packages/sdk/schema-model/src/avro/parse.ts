@@ -20,7 +20,7 @@ const TYPE_KEYS = ['type', 'name', 'namespace', 'doc', 'fields', 'items', 'value
 const ENUM_KEYS = [...TYPE_KEYS, 'default']
 const FIELD_KEYS = ['name', 'type', 'doc', 'default', 'order', 'aliases']
 const ORDERS = ['ascending', 'descending', 'ignore']
-/** Letters of all languages, as in Avro for Java. */
+/** A valid name. It may contain any Unicode letter, as in Avro for Java. */
 const NAME = /^[\p{L}_][\p{L}\p{Nd}_]*$/u
 
 /** Parses a type, and adds its named types to `known`. Defaults are not validated, because Confluent's registry accepts any. */
@@ -35,7 +35,7 @@ class Parser {
     this.known = known
   }
 
-  /** `namespace` is that of the enclosing named type. `at` is the location for error messages. */
+  /** Parses a type. `namespace` comes from the enclosing named type, and `at` is the location for error messages. */
   type(schema: unknown, namespace: string, at: string): AvroType {
     if (typeof schema === 'string') return this.reference(schema, namespace, at)
     if (Array.isArray(schema)) return this.union(schema, namespace, at)
@@ -154,7 +154,7 @@ class Parser {
     return { ...own, doc: toText(doc), aliases: others.map((alias) => parseName(alias, own.namespace)) }
   }
 
-  /** Returns the type that had this name before. */
+  /** Registers a named type, and returns any type that previously had its name. */
   private add(type: NamedType): NamedType | undefined {
     const name = fullName(type)
     const before = this.known.get(name)
@@ -162,7 +162,9 @@ class Parser {
     return before
   }
 
-  /** A type may be declared again, for example in a schema and in one that it refers to, if both declarations are identical. */
+  /**
+   * Allows a type to be declared twice, such as in a schema and its reference, only if both declarations are identical.
+   */
   private checkRedeclaration(type: NamedType, before: NamedType | undefined): AvroType {
     if (before === undefined) return type
     const shallow = true

@@ -1,4 +1,4 @@
-/** Properties of a schema that Avro gives no meaning, such as `logicalType`. */
+/** The properties of a schema that do not affect Avro's encoding, such as `logicalType`. */
 export type Extras = Readonly<Record<string, unknown>>
 
 const PRIMITIVES = ['null', 'boolean', 'int', 'long', 'float', 'double', 'bytes', 'string'] as const
@@ -32,7 +32,7 @@ export interface UnionType {
 
 export interface Name {
   readonly name: string
-  /** Empty for names without one. */
+  /** The namespace, or an empty string if the name has none. */
   readonly namespace: string
 }
 
@@ -55,7 +55,9 @@ export interface FixedType extends NamedType {
 
 export interface RecordType extends NamedType {
   readonly type: 'record' | 'error'
-  /** Filled after the record is known by its name, because fields may have the record itself as their type. */
+  /**
+   * The fields. They are added after the record's name is registered, because a field may refer to the record itself.
+   */
   readonly fields: Field[]
 }
 
@@ -63,7 +65,7 @@ export interface Field {
   readonly name: string
   readonly type: AvroType
   readonly doc: string | null
-  /** Undefined without one, because null is a default. */
+  /** The default value, or undefined if there is none. Null is a valid default. */
   readonly default: unknown
   readonly order: string
   readonly aliases: readonly string[]

@@ -5,17 +5,17 @@ import { type AvroType, type Extras, type Field, fullName, isNamed, isPrimitive,
 interface Options {
   /** Full names of types that are written by name only, because they have a schema of their own. */
   readonly elsewhere?: ReadonlySet<string>
-  /** Whether properties without a meaning for Avro are sorted. */
+  /** Whether extra properties (see `Extras`) are sorted by name. */
   readonly sorted?: boolean
   /** Whether all named types within the outermost one are written by name. */
   readonly shallow?: boolean
-  /** Whether aliases without a namespace lose their dot, as in schemas stored by earlier releases. */
+  /** Whether aliases without a namespace are written without a leading dot, as earlier releases stored them. */
   readonly plainAliases?: boolean
 }
 
 /**
- * The JSON of a type in the form in which Avro for Java writes it, and so Confluent's registry: a fixed order of members, a namespace only where it
- * changes, and each named type declared where it is first used.
+ * Returns a type's JSON as Avro for Java, and therefore Confluent's registry, writes it. Members have a fixed order, a
+ * namespace appears only where it changes, and each named type is declared at its first use.
  */
 export function writeType(type: AvroType, options: Options = {}): unknown {
   return new Writer(options).type(type, '')
@@ -40,7 +40,7 @@ class Writer {
     if (this.written.has(fullName(type)) || (this.options.shallow === true && this.written.size > 0))
       return relative(type, namespace, this.written.has(`${namespace}.${type.name}`))
     this.written.add(fullName(type))
-    // Types of other schemas can be nested deeper than those of one text.
+    // Check the depth again, because inlining referenced types can nest deeper than any single schema text.
     checkNesting(++this.depth)
     const written = this.declaration(type, namespace, extras)
     this.depth--
@@ -87,7 +87,10 @@ class Writer {
   }
 }
 
-/** The short name is enough if the namespace is implied, unless it is an Avro type name. A name without a namespace gets a dot if it would resolve in the enclosing one. */
+/**
+ * Formats a name relative to the enclosing namespace. The short name is used if the namespaces match, unless it is a
+ * built-in type name. A name without a namespace gets a leading dot if it would otherwise be ambiguous.
+ */
 function relative(name: Name, namespace: string, isAmbiguous: boolean): string {
   if (isAmbiguous && name.namespace === '' && namespace !== '') return `.${name.name}`
   return name.namespace === namespace && !isPrimitive(name.name) ? name.name : fullName(name)

@@ -1,8 +1,8 @@
 import type { Option, OptionValue } from './syntax.ts'
 
 /**
- * Confluent's option annotates a part of a file: clients encrypt the fields that have certain tags. Most clients register compiled files, so that it
- * must be the same there as in the text.
+ * The content of Confluent's `*_meta` options, whose tags tell clients which fields to encrypt. Most clients register
+ * compiled files, so the option must be identical in the compiled and text forms.
  */
 interface Meta {
   readonly doc?: string
@@ -10,7 +10,7 @@ interface Meta {
   readonly tags?: readonly string[]
 }
 
-/** Each kind of options has it under another name. */
+/** The name of Confluent's option in each kind of options message. */
 export const META_NAMES = {
   FileOptions: 'file_meta',
   MessageOptions: 'message_meta',
@@ -19,10 +19,10 @@ export const META_NAMES = {
   EnumValueOptions: 'enum_value_meta',
 } as const
 
-/** The whole option, or one of its members. */
+/** Matches the name of a Confluent meta option, or of one of its members, in a .proto file. */
 const WRITTEN = /^\(\.?confluent\.(\w+_meta)\)(?:\.(\w+))?$/
 
-/** The option as a member of compiled options; nothing if it is not there. */
+/** Converts Confluent's meta option to its compiled form. Returns an empty object if the option is absent. */
 export function compiledMeta(options: readonly Option[]): Readonly<Record<string, Meta>> {
   const found = options.flatMap((option) => {
     const [, name, member] = WRITTEN.exec(option.name) ?? []
@@ -48,7 +48,7 @@ export function compiledMeta(options: readonly Option[]): Readonly<Record<string
   }
 }
 
-/** The option as it is written, from a member of compiled options; null if that is another one. */
+/** Converts a compiled Confluent meta option to its text form. Returns null for any other option. */
 export function writtenMeta(name: string, value: unknown): Option | null {
   if (!(Object.values(META_NAMES) as readonly string[]).includes(name)) return null
   const { doc, params = {}, tags = [] } = value as Meta
@@ -64,7 +64,7 @@ export function writtenMeta(name: string, value: unknown): Option | null {
   return { name: `(confluent.${name})`, value: message(...members) }
 }
 
-/** With the option in one notation, because it can be written as a whole or member by member. */
+/** Normalizes Confluent's meta option, which can be written either as a whole or member by member. */
 export function withPlainMeta(options: readonly Option[]): readonly Option[] {
   const plain = Object.entries(compiledMeta(options)).flatMap(([name, meta]) => writtenMeta(name, meta) ?? [])
   return plain.length === 0 ? options : [...options.filter(({ name }) => !WRITTEN.test(name)), ...plain]

@@ -153,7 +153,9 @@ class Reader {
   }
 }
 
-/** What is written as options, but has fields of its own in the compiled form. */
+/**
+ * Returns a field's `default` and `json_name`, which are options in a .proto file but separate fields in a descriptor.
+ */
 function ownOptions({ name, defaultValue, jsonName }: IFieldDescriptorProto, scalar: string): readonly Option[] {
   const options: Option[] = []
   if (typeof defaultValue === 'string') {
@@ -185,7 +187,7 @@ function toEnum(type: IEnumDescriptorProto & ReservedInEnum): Enum {
   }
 }
 
-/** What the types of protobufjs lack. */
+/** The enum descriptor fields that are missing from protobufjs's type declarations. */
 export interface ReservedInEnum {
   readonly reservedRange?: readonly Range[]
   readonly reservedName?: readonly string[]
@@ -196,7 +198,7 @@ interface Range {
   readonly end?: number | null
 }
 
-/** `excess` is 1 where `end` is the first number after the range, and 0 where it is the last one in it. */
+/** Formats number ranges. `excess` is 1 if `end` is exclusive, and 0 if it is inclusive. */
 function formatRanges(ranges: Some<Range>, excess: number, max: number): readonly string[] {
   return (ranges ?? []).map(({ start, end }) => {
     const [first, last] = [start ?? 0, (end ?? 0) - excess]
@@ -230,7 +232,7 @@ function toOptions(options: object | undefined | null, around = '', areNames = f
     if (meta !== null) return [meta]
     const name = `${around}${snakeCase(key)}`
     const isName = areNames || WITH_NAMES.has(key)
-    // An option for a list is given once for each value.
+    // A repeated option is written once for each value.
     if (Array.isArray(value)) return value.map((one) => ({ name, value: toOptionValue(one, isName) }))
     if (typeof value === 'object' && value !== null) return toOptions(value, `${name}.`, isName)
     return [{ name, value: toOptionValue(value, isName) }]

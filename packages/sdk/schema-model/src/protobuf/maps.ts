@@ -2,8 +2,8 @@ import { withIndexes, withNeededIndexes } from './message-indexes.ts'
 import { camelCase, type Enum, type Field, type Message, findOption, type ProtoFile } from './syntax.ts'
 
 /**
- * The file with its maps written as `map<…>`. Compiled files have a list of messages for each, and so has the text that older registries generated from them. Some
- * parsers reject that, such as the one of Go's clients.
+ * Rewrites the maps of a file as `map<…>`. A compiled file represents a map as a repeated entry message, and so does
+ * the text that older registries generated from it. Some parsers, such as the one in Go clients, reject that form.
  */
 export function withMaps(file: ProtoFile): ProtoFile {
   return { ...file, types: file.types.map(typeWithMaps) }
@@ -35,7 +35,7 @@ function isMapOf({ name, options }: Message, { label, type }: Field): boolean {
   return isList && findOption(options, 'map_entry') === 'true'
 }
 
-/** The message that the compiler makes for a map. */
+/** Returns the name of the entry message that the compiler generates for a map field. */
 export function entryName({ name }: Field): string {
   const camel = camelCase(name)
   return `${camel.charAt(0).toUpperCase()}${camel.slice(1)}Entry`

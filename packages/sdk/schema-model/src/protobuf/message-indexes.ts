@@ -1,11 +1,16 @@
-// A record identifies its message by its index in the file, and a nested one by an index on each level. In a compiled file each map and group is a nested message,
-// too, whose position cannot be derived from the text. So the text of a compiled file notes a message's index in a comment wherever counting could give another.
+// A record identifies its message type by its index in the file, with one index per level of nesting.
+//
+// In a compiled file, each map and group also counts as a nested message, and its position cannot be derived from the
+// text. So the text generated from a compiled file has an index note: a comment that states a message's index wherever
+// counting could get it wrong.
 import { type Enum, allFields, mapTypes, type Message, type ProtoFile } from './syntax.ts'
 
 const NOTE = /^Message index: (\d+)$/m
 const NOTE_IN_TEXT = /^ *\/\/ Message index: \d+\n/gm
 
-/** The position of a message. Producers that count maps and groups differently give it an index within the given range. */
+/**
+ * The index of a message. Producers that count maps and groups differently may use any index from `least` to `most`.
+ */
 export interface MessagePosition {
   readonly name: string
   readonly index: number
@@ -14,18 +19,20 @@ export interface MessagePosition {
   readonly nested: readonly MessagePosition[]
 }
 
-/** The messages of a file. */
 export function messagePositions({ types }: ProtoFile): readonly MessagePosition[] {
   return filterMessages(types).map((message, index) => locateMessage(message, { index, least: index, most: index }))
 }
 
-/** Without notes the groups are first, as in the text that registries return, and maps do not count. */
+/**
+ * Computes the indexes of nested messages. If there are no index notes, groups come first (as in the text that
+ * registries return) and maps are not counted.
+ */
 function locateMessage(message: Message, position: Pick<MessagePosition, 'index' | 'least' | 'most'>): MessagePosition {
   const groups = groupMessages(message)
   const hidden = groups.length + allFields(message).filter(({ type }) => mapTypes(type) !== null).length
   const declared = filterMessages(message.types)
   const noted = declared.map((one, at) => notedIndex(one) ?? groups.length + at)
-  // Somebody may have added a message to a text with notes.
+  // Indexes can collide if a user has added a message to a text with index notes. The notes are then ignored.
   const indexes = new Set(noted).size === noted.length ? noted : declared.map((_, at) => groups.length + at)
   const taken = new Set(indexes)
   const free = Array.from({ length: groups.length + declared.length }, (_, at) => at).filter((at) => !taken.has(at))
@@ -38,7 +45,7 @@ function locateMessage(message: Message, position: Pick<MessagePosition, 'index'
   return { name: message.name, ...position, nested }
 }
 
-/** The types, each message with a note of its position among them unless it has one. */
+/** Adds an index note to each message that does not have one yet. */
 export function withIndexes(types: readonly (Message | Enum)[]): readonly (Message | Enum)[] {
   let index = -1
   return types.map((type) => {
@@ -48,7 +55,10 @@ export function withIndexes(types: readonly (Message | Enum)[]): readonly (Messa
   })
 }
 
-/** The message without the notes that counting makes redundant. Next to maps none is redundant, because maps may or may not be counted. */
+/**
+ * Removes the index notes that can be derived by counting. A message with a map keeps all of its notes, because
+ * producers disagree on whether maps count.
+ */
 export function withNeededIndexes(message: Message): Message {
   if (allFields(message).some(({ type }) => mapTypes(type) !== null)) return message
   let index = groupMessages(message).length
@@ -58,17 +68,17 @@ export function withNeededIndexes(message: Message): Message {
   return { ...message, types }
 }
 
-/** A comment without the note. */
+/** Removes the index note from a comment. */
 export function plainComment(comment: string): string {
   return comment.replace(NOTE, '').trim()
 }
 
-/** The text of a file as stored by registries that wrote no notes. */
+/** Removes all index notes, which yields the text that older registries stored. */
 export function withoutIndexes(text: string): string {
   return text.replaceAll(NOTE_IN_TEXT, '')
 }
 
-/** Null without a note. */
+/** Returns the index noted in the message's comment, or null if there is none. */
 export function notedIndex({ comment }: Message): number | null {
   const index = NOTE.exec(comment)?.[1]
   return index === undefined ? null : Number(index)

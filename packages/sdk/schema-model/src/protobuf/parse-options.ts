@@ -2,14 +2,14 @@ import { checkNesting } from '../limits.ts'
 import { MAX_MESSAGES_INSIDE, type Option, type OptionValue } from './syntax.ts'
 import { textValue, type Tokens } from './tokens.ts'
 
-/** `java_package = "com.example";`, after the word `option`. */
+/** Parses what follows the keyword `option`, such as `java_package = "com.example";`. */
 export function parseOptionStatement(tokens: Tokens): Option {
   const option = parseOption(tokens)
   tokens.expect(';')
   return option
 }
 
-/** `[deprecated = true, (my.option).field = 5]` */
+/** Parses an option list such as `[deprecated = true, (my.option).field = 5]`. */
 export function parseOptions(tokens: Tokens): readonly Option[] {
   const options: Option[] = []
   tokens.expect('[')
@@ -57,7 +57,7 @@ function parseList(tokens: Tokens, depth: number): readonly OptionValue[] {
   return values
 }
 
-/** The text format of Protobuf: `name: "a", inner { size: 5 } [my.extension]: true` */
+/** Parses a message in Protobuf's text format: `name: "a", inner { size: 5 } [my.extension]: true`. */
 function parseMessage(tokens: Tokens, close: string, depth: number): OptionValue {
   const members: Option[] = []
   while (!tokens.skip(close)) {

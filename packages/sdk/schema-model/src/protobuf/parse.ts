@@ -115,7 +115,7 @@ class Parser {
     const { tokens } = this
     const { comment, peek } = tokens
     const first = tokens.word('a field or a declaration')
-    // These words may also be the type of a field, whose name follows instead.
+    // The first word is either a keyword that starts a declaration, or the beginning of a field.
     if (first === 'message') message.types.push(this.message(comment))
     else if (first === 'enum') message.types.push(this.enumeration(comment))
     else if (this.isVisibility(first) && ['message', 'enum'].includes(tokens.peek))
@@ -128,7 +128,7 @@ class Parser {
     else message.fields.push(this.field(peek, comment))
   }
 
-  /** `first` was already consumed. */
+  /** Parses a field whose first word, `first`, has already been consumed. */
   private field(first: string, comment: string): Field {
     const { tokens } = this
     const label = first === 'optional' || first === 'required' || first === 'repeated' ? first : null
@@ -162,7 +162,7 @@ class Parser {
     return `map<${key}, ${value}>`
   }
 
-  /** Formatters break a long name of a type at a dot. */
+  /** Reads a dotted type name. It can span several tokens, because formatters wrap long names at a dot. */
   private qualifiedName(start: string): string {
     let name = start
     let part = start
@@ -216,7 +216,7 @@ class Parser {
     return { name, comment, fields }
   }
 
-  /** `2, 15, 9 to 11, 40 to max`, or names, which keep their quotes. */
+  /** Parses ranges such as `2, 15, 9 to 11, 40 to max`, or a list of names, which keep their quotes. */
   private ranges(): string {
     const { tokens } = this
     const ranges: string[] = []

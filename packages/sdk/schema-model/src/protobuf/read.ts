@@ -7,7 +7,10 @@ import { ProtoSchema } from './schema.ts'
 import { standardFile } from './standard-files.ts'
 import type { ProtoFile } from './syntax.ts'
 
-/** A file with all that it imports. `descriptor` gives the message `FileDescriptorProto`, for files that are compiled. Throws `InvalidSchema`. */
+/**
+ * Reads a schema and all of its imports, or throws `InvalidSchema`. `descriptor` supplies the `FileDescriptorProto`
+ * type, which is needed to decode compiled files.
+ */
 export function readProtobuf(
   schema: string,
   references: readonly ResolvedReference[],

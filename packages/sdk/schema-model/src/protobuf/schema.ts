@@ -4,11 +4,10 @@ import { type Enum, type Extension, allFields, type Message, type ProtoFile } fr
 /** A message or an enum with the location where it was found. */
 export interface Declared {
   readonly type: Message | Enum
-  /** With its package: `shop.Order.Item`. */
+  /** The name including the package, such as `shop.Order.Item`. */
   readonly fullName: string
-  /** Without its package: `Order.Item`. */
+  /** The name without the package, such as `Order.Item`. */
   readonly name: string
-  /** Whether it comes from another file. */
   readonly isImported: boolean
   readonly file: ProtoFile
   readonly schema: ProtoSchema
@@ -20,16 +19,18 @@ export interface DeclaredExtension {
   readonly scope: string
 }
 
-/** Each level of a package is searched for each name, so only the outer ones are. */
+/** Limits how many outer levels of a package name are searched, because every type lookup tries each level. */
 const MAX_PACKAGE_LEVELS = 12
 
 /** A file and what it imports. */
 export class ProtoSchema {
   readonly file: ProtoFile
   private readonly declared = new Map<string, Declared>()
-  /** By the full name of their first field, because one file may be imported under two paths. */
+  /**
+   * The extensions, keyed by the full name of their first field, so that a file imported under two paths counts once.
+   */
   private readonly extended = new Map<string, DeclaredExtension>()
-  /** The packages and messages that have types, or packages with types. */
+  /** The packages and messages that contain types, directly or in a subpackage. */
   private readonly withTypes = new Set<string>()
   private readonly scopes = new Map<string, readonly string[]>()
 
@@ -50,7 +51,7 @@ export class ProtoSchema {
     return null
   }
 
-  /** The packages and messages around a scope that have types, from the inside to the outside, and the scope itself. */
+  /** Returns the scope and the enclosing packages and messages that contain types, innermost first. */
   private enclosing(scope: string): readonly string[] {
     const known = this.scopes.get(scope)
     if (known !== undefined) return known
@@ -64,7 +65,7 @@ export class ProtoSchema {
     return found
   }
 
-  /** The types of the file itself, with those inside of them. */
+  /** Yields the types that this file declares, including nested types. */
   *own(): Iterable<Declared> {
     for (const declared of this.declared.values()) if (!declared.isImported) yield declared
   }

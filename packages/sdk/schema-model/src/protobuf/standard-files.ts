@@ -2,7 +2,8 @@ import { parseProto } from './parse.ts'
 import type { ProtoFile } from './syntax.ts'
 
 /**
- * The files of Google and Confluent that clients expect every registry to have, with their types and without comments and options. Clients never upload them.
+ * The Google and Confluent files that clients expect every registry to have, and so never upload. Comments and options
+ * are stripped.
  */
 const TEXTS: Readonly<Record<string, string>> = {
   'confluent/meta.proto': `
@@ -212,7 +213,7 @@ message TimeOfDay { int32 hours = 1; int32 minutes = 2; int32 seconds = 3; int32
 
 const parsed = new Map<string, ProtoFile>()
 
-/** Null if no standard file has this path. */
+/** Returns the standard file with this path, or null if there is none. */
 export function standardFile(path: string): ProtoFile | null {
   const text = Object.hasOwn(TEXTS, path) ? TEXTS[path] : undefined
   if (text === undefined) return null

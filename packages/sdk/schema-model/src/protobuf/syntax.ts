@@ -3,7 +3,7 @@ export interface ProtoFile {
   /** `proto2`, `proto3`, or null without a declaration, which means `proto2`. */
   readonly syntax: string | null
   readonly edition: string | null
-  /** Empty without one. */
+  /** The package name, or an empty string if the file declares none. */
   readonly package: string
   readonly imports: readonly Import[]
   readonly options: readonly Option[]
@@ -14,7 +14,7 @@ export interface ProtoFile {
 
 export interface Import {
   readonly path: string
-  /** How it is imported: `public`, `weak`, or empty. */
+  /** The import modifier: `public`, `weak`, or empty. */
   readonly kind: string
 }
 
@@ -26,17 +26,17 @@ interface Declared {
 }
 
 interface DeclaredType extends Declared {
-  /** Whether other files may use it, from edition 2024 on. */
+  /** Whether other files may use the type (edition 2024 and later). */
   readonly visibility?: 'export' | 'local'
 }
 
 export interface Message extends DeclaredType {
   readonly kind: 'message'
-  /** The numbers and names of each statement: `2, 9 to 11`, `"old"`. */
+  /** The numbers or names of each `reserved` statement, such as `2, 9 to 11` or `"old"`. */
   readonly reserved: readonly string[]
-  /** Numbers that extensions may use, in the same form. */
+  /** The field numbers that extensions may use, in the same form as `reserved`. */
   readonly ranges: readonly string[]
-  /** Without those of the oneofs. */
+  /** The fields that are not part of a oneof. */
   readonly fields: readonly Field[]
   readonly oneofs: readonly Oneof[]
   readonly types: readonly (Message | Enum)[]
@@ -50,12 +50,12 @@ export interface Field extends Declared {
   readonly number: number
   /** The content of a proto2 group, whose message is declared with the field. */
   readonly group: Message | null
-  /** The name in JSON, if the file is compiled and has it. Applications know the field by it. */
+  /** The field's JSON name, if a compiled file specifies it. Applications refer to the field by this name. */
   readonly compiledName?: string
 }
 
 export interface Oneof extends Declared {
-  /** How many other fields of the message precede it. */
+  /** The number of ordinary fields that precede the oneof in its message. */
   readonly after: number
   readonly fields: readonly Field[]
 }
@@ -89,7 +89,7 @@ export interface Method extends Declared {
 }
 
 export interface Option {
-  /** As written: `deprecated`, `(confluent.field_meta).doc`. */
+  /** The option name as written, such as `deprecated` or `(confluent.field_meta).doc`. */
   readonly name: string
   readonly value: OptionValue
 }
@@ -97,7 +97,10 @@ export interface Option {
 /** A number or name as written, a string literal, a list, or a message. */
 export type OptionValue =
   | { readonly kind: 'word'; readonly text: string }
-  /** `bytes` has a character for each byte, where these are not the UTF-8 of `text` or are the default of a field of bytes. */
+  /**
+   * A string literal. `bytes` holds its raw bytes, one per character. It is set only if they differ from the UTF-8
+   * encoding of `text`, or for the default of a `bytes` field.
+   */
   | { readonly kind: 'text'; readonly text: string; readonly bytes?: string }
   | { readonly kind: 'list'; readonly values: readonly OptionValue[] }
   | { readonly kind: 'message'; readonly members: readonly Option[] }
@@ -115,7 +118,10 @@ export function findOption(options: readonly Option[], name: string): string | n
   return value?.kind === 'word' || value?.kind === 'text' ? value.text : null
 }
 
-/** Null without one. That of bytes has a character for each byte, which is also how registries have stored it. */
+/**
+ * Returns a field's default value as text, or null if it has none. The default of a `bytes` field has one character per
+ * byte, as registries store it.
+ */
 export function defaultText({ type, options }: Pick<Field, 'type' | 'options'>): string | null {
   const value = options.find(({ name }) => name === 'default')?.value
   if (type !== 'string' || value?.kind !== 'text' || value.bytes === undefined) return findOption(options, 'default')
@@ -135,7 +141,7 @@ export function mapTypes(type: string): readonly [key: string, value: string] | 
   return key === undefined || value === undefined ? null : [key, value]
 }
 
-/** The ranges of `reserved` or `extensions`, each with its last number. `last` is what `max` means. */
+/** Parses the ranges of `reserved` or `extensions`. The ends are inclusive, and `max` stands for `last`. */
 export function parseRanges(
   statements: readonly string[],
   last: number,

@@ -6,10 +6,10 @@ const TOKEN =
 
 interface Token {
   readonly kind: 'word' | 'number' | 'text' | 'symbol' | 'end'
-  /** A string literal still has its escapes. */
+  /** The source text of the token. Escapes in a string literal are not decoded yet. */
   readonly text: string
   readonly at: number
-  /** The comments before it. */
+  /** The comments that precede the token. */
   readonly comment: string
   /** The comment that begins in the line of the previous token. */
   readonly trailing: string
@@ -69,13 +69,13 @@ export class Tokens {
     return this.take()
   }
 
-  /** A name without dots. */
+  /** Consumes a name, which must not contain dots. */
   name(what: string): string {
     if (this.peek.includes('.')) throw this.error(what)
     return this.word(what)
   }
 
-  /** An integer, including C notations. */
+  /** Consumes an integer, which may be in C's hexadecimal or octal notation. */
   integer(what: string): number {
     const sign = this.skip('-') ? -1 : 1
     const { kind, text } = this.next
@@ -90,7 +90,7 @@ export class Tokens {
     return this.parts(what).map(unescapeText).join('')
   }
 
-  /** Adjacent string literals, with their escapes. */
+  /** Consumes adjacent string literals, without decoding their escapes. */
   parts(what: string): readonly string[] {
     if (!this.isText) throw this.error(what)
     const parts: string[] = []
@@ -170,7 +170,10 @@ function unescapeText(text: string): string {
   )
 }
 
-/** The bytes that a text with escapes means, one character for each: letters in UTF-8, and `\xff` and `\377` as they are. */
+/**
+ * Decodes a string literal into bytes, one per character of the result. Text is encoded as UTF-8, and escapes such as
+ * `\xff` and `\377` stand for a single byte.
+ */
 function unescapeBytes(text: string): string {
   return text.replaceAll(/\\(?:x[\da-fA-F]{1,2}|[0-7]{1,3})|(?:[^\\]+|\\(?!x[\da-fA-F]|[0-7])[^])+/g, (part) =>
     /^\\(?:x[\da-fA-F]|[0-7])/.test(part)
@@ -183,7 +186,7 @@ function utf8(text: string): string {
   return Array.from(new TextEncoder().encode(text), (byte) => String.fromCharCode(byte)).join('')
 }
 
-/** A value in quotes, from its parts with their escapes. */
+/** Builds an option value from adjacent string literals whose escapes are not decoded yet. */
 export function textValue(parts: readonly string[]): OptionValue {
   const text = parts.map(unescapeText).join('')
   if (!/[\x80-\u01ff]/.test(text)) return { kind: 'text', text }
@@ -191,7 +194,7 @@ export function textValue(parts: readonly string[]): OptionValue {
   return { kind: 'text', text, ...(bytes !== utf8(text) && { bytes }) }
 }
 
-/** The option of a field of the type `bytes`, in whose default letters are bytes, too. */
+/** Adapts an option to a `bytes` field: non-ASCII characters in a default value stand for their UTF-8 bytes. */
 export function ofBytes(option: Option): Option {
   const { name, value } = option
   if (name !== 'default' || value.kind !== 'text' || !/\P{ASCII}/u.test(value.text)) return option

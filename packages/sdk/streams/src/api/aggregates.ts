@@ -29,7 +29,10 @@ interface Split {
   readonly add: unknown
 }
 
-/** The key is the function `remove`, which a copy of the aggregate shares. */
+/**
+ * The `Split` of each built-in aggregate. It is keyed by the `remove` function, so that copies of an aggregate are
+ * found too.
+ */
 const SPLITS = new WeakMap<object, Split>()
 
 function overTerms<V, T, R, S>(of: (value: V) => T, terms: Reversible<T, R, S>): Reversible<V, R, S> {
@@ -108,7 +111,10 @@ function extreme<V, T>(
   }
 }
 
-/** Null for a missing value. A value that is not a number would corrupt the result permanently, so its record fails. */
+/**
+ * Returns the value, or null if it is missing. Throws if it has the wrong type, because that would corrupt the
+ * aggregate permanently.
+ */
 function checkValue<T>(aggregate: string, value: T | null | undefined, other = 'number'): T | null {
   if (value === null || value === undefined) return null
   if (typeof value === 'number' ? Number.isFinite(value) : typeof value === other) return value
@@ -149,8 +155,8 @@ export type AnyAggregates = Readonly<Record<string, Aggregate<unknown, unknown>>
 export type States = Readonly<Record<string, unknown>>
 
 /**
- * What the functions of `sum`, `avg` and `collect` have returned for one value, by the name of the aggregate. A table
- * subtracts the terms that it has added, even if those functions have changed.
+ * What one value contributes to each `sum`, `avg` and `collect`, keyed by aggregate name. Terms let a table subtract
+ * exactly what it added, even if the user's functions have changed since.
  */
 export type Terms = Readonly<Record<string, unknown>>
 
@@ -162,7 +168,7 @@ export interface CombinedAggregate<V> {
   /** Whether the step subtracts values. */
   readonly removes: boolean
   start(): States
-  /** This is null if no aggregate has terms. */
+  /** Extracts the terms of a value, or is null if none of the aggregates uses terms. */
   readonly terms: ((value: V) => Terms) | null
   add(states: States | undefined, value: V, terms?: Terms): States
   remove(states: States, value: V, terms?: Terms): States
@@ -219,7 +225,10 @@ interface Part<V> {
   readonly split: Split | undefined
 }
 
-/** A term travels as JSON. It gets its dates and bytes back if today's function returns the same for the value. */
+/**
+ * Restores the dates and byte arrays that a term lost when it was sent as JSON. It recomputes the term from the value,
+ * and uses the result only if its JSON is the same.
+ */
 function withTypes(term: unknown, { of }: Split, value: unknown): unknown {
   if (typeof term === 'number') return term
   try {

@@ -42,7 +42,7 @@ export interface StreamOptions<K, V> extends TableOptions<K, V> {
   readonly at?: 'timestamp' | 'arrival' | ((value: V, headers: readonly RecordHeader[]) => Date | number)
 }
 
-/** The records of a topic are in the partitions of their keys. */
+/** Records that come straight from a topic are already partitioned by key. */
 const AS_READ = { isRekeyed: false, hasKeyFormat: true }
 const APP = optionNames<AppOptions>({ idle: any })
 const TABLE = optionNames<TableOptions<unknown, unknown>>({ key: any, value: any })

@@ -33,7 +33,7 @@ export interface StepDescription extends Pick<
   StepNode,
   'type' | 'inputs' | 'create' | 'lateMs' | 'delayMs' | 'keepMs'
 > {
-  /** Only for stateful steps, which need a stable name. */
+  /** The name of a stateful step, which must be stable. Stateless steps have none. */
   readonly name?: string
   readonly stores?: readonly StoreSpec[]
   readonly reads?: readonly string[]
@@ -68,7 +68,7 @@ export class Builder {
     return { node: node.name }
   }
 
-  /** Gives a step another store, for a step that is declared downstream of it. */
+  /** Adds a store to an existing step, on behalf of a downstream step. */
   addStore({ node: name }: Input, store: StoreSpec): void {
     this.reserve(name, store)
     const at = this.nodes.findIndex((node) => node.name === name)
@@ -116,8 +116,8 @@ export class Builder {
   }
 
   /**
-   * Whether rows may arrive after newer ones of other topics: those of an internal topic arrive with a commit, and those of asynchronous steps after their
-   * calls. Records of the application's input topics are read in event time order.
+   * Whether rows of this input may arrive after newer rows of other topics. Input topics are read in event time order,
+   * but rows from an internal topic wait for a commit, and rows from an asynchronous step wait for their calls.
    */
   comesLater({ node: name }: Input): boolean {
     const node = this.nodes.find((one) => one.name === name)
@@ -201,7 +201,7 @@ export function withSameKeys<K, A extends Origin<K, unknown>, B extends Origin<K
   ]
 }
 
-/** Names become parts of topic names. */
+/** Throws unless the name is valid as part of a topic name. */
 function checkName(what: string, name: unknown): void {
   if (typeof name === 'string' && /^[a-zA-Z0-9._-]{1,150}$/.test(name)) return
   throw new MillraceError('CONFIG_INVALID', `the name of ${what} must be a string, not ${JSON.stringify(name)}`, {

@@ -30,7 +30,8 @@ export function joinForeignKey(
   const subscribing = builder.step({
     type: 'subscribe',
     inputs: [left.input],
-    // A left row counts as emitted only when its result is stored, so that the next start repairs a partial commit.
+    // This store is written last: a left row must not count as emitted before its result is stored. The next start can
+    // then repair a partial commit.
     stores: [{ ...emittedStore(join.left.emitted, left.key, name), writeOrder: 'last' }],
     create: subscribe(join),
   })
@@ -44,7 +45,7 @@ export function joinForeignKey(
     type: 'answer',
     name: `${name}-answer`,
     inputs: [subscriptions.input, right.input],
-    // A right row counts as emitted only when the rest of its fan-out is stored.
+    // The emitted store is written last: a right row must not count as emitted before its pending fan-out is stored.
     stores: [subscribers, { ...emittedStore(join.right.emitted, right.key, name), writeOrder: 'last' }],
     reads: right.reads,
     create: respond(subscribers.name, join.right),

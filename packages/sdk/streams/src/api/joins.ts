@@ -175,9 +175,11 @@ export function joinAsOf<K, V, W>(
     role: 'internal',
   }
   const timers = { ...timerStore(`${name}-ends`, right.key), isAdded: true }
-  // The store exists even if no record waits, because records of the previous version may still do so.
+  // The store is created even if this join never holds records back, because the previous application version may have
+  // left some in it.
   const held = heldStore(`${timers.name}-held`, left.key, left.value)
-  // A timer emits a version only when the watermark has passed its time.
+  // Versions that come from a timer are emitted only after the watermark has passed their time, so records wait 1 ms
+  // longer for them.
   const waitMs = builder.delayMs(right.input) !== undefined ? 1 : builder.comesLater(right.input) ? 0 : null
   const stores = { versions: name, timers: timers.name, held: held.name }
   const expires = builder.nodes.some((node) => hasTtl(node) && table?.reads.includes(node.name) === true)

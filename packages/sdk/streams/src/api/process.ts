@@ -60,7 +60,7 @@ export function processStep<K, V>(
     state: Object.fromEntries(states.map(({ state, store, expiry }) => [state, { store, expiry }])),
     timerTimes: timerTimes.name,
     timers: `${name}-timers`,
-    // Not just `held`: a user-defined state may have that name.
+    // The suffix is not simply `held`, because a user-defined state may have that name.
     held: `${name}-timers-held`,
     outputs: Object.keys(options.outputs ?? {}),
     onRecord: (value, context) => options.onRecord(value, context),

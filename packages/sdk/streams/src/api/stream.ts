@@ -51,7 +51,7 @@ import {
   windowStep,
 } from './window.ts'
 
-/** A stream with the same key type. Records of a topic may have no key. */
+/** A stream with the key type `K`. The key may be null, because records of a topic need not have one. */
 type WithKeys<K, V> = Stream<NonNullable<K>, V> | Stream<NonNullable<K> | null, V>
 
 const REPARTITION = optionNames<{ readonly partitions?: number }>({ partitions: any })
@@ -241,7 +241,7 @@ export class Stream<K, V> {
   }
 }
 
-/** A branch has the type to which its condition narrows. */
+/** The streams that `branch` returns. If a condition is a type guard, its branch has the narrowed value type. */
 type Branches<K, V, C> = {
   readonly [Name in keyof C]: C[Name] extends ((value: V, record: never) => value is infer S extends V)
     ? Stream<K, S>

@@ -25,7 +25,7 @@ export interface StateOptions {
 
 export const STATE: argument.Validator = optionNames<StateOptions>({ ttl: any })
 
-/** `topic` is the source topic of a table, if its records are the changes of the table. */
+/** Describes a stored table. `topic` is set if the table is read directly from a topic. */
 interface Stored {
   readonly name: string
   readonly topic?: string
@@ -49,7 +49,8 @@ export function storedTable<K, V>(
   const source = builder.ensurePartitioned(origin, name)
   const expiry = createExpiry(name, ttl)
   const spec = { ...tableStore(name, source), ...(topic === undefined ? {} : { topic }) }
-  // Earlier versions had no changelog for a table that stores the bytes of its source topic.
+  // Earlier releases kept no changelog for a table that stores its source topic's bytes unchanged, so such a table is
+  // seeded from that topic.
   const isTopic = topic !== undefined && spec.value === source.value && forState(source.key) === source.key
   const input = builder.step({
     type: 'table',
@@ -134,7 +135,7 @@ export function groupedTable<K, V, G>(
 
 /** Writes rows to an output topic. */
 export function writeTo<K, V>(builder: Builder, { input, key, value }: Origin<K, V>, topic: string): void {
-  // Every result would fail, and `onError` could skip them all.
+  // Reject an invalid format now. At run time it would fail every result, and `onError` could skip them all.
   for (const [part, format] of Object.entries({ key, value }))
     if (!['encode', 'decode'].some((method) => method in Object(format)))
       throw new MillraceError('CONFIG_INVALID', `to: what is given for the ${part}s of ${topic} is not a format`, {

@@ -95,7 +95,7 @@ export class MemoryWorker {
     return this.tasks.flatMap(({ database }) => [...(database.get(store) ?? [])])
   }
 
-  /** The sums of the counters of a step. */
+  /** Returns the counters of a step, summed over all tasks. */
   counters(step: string): Readonly<Record<string, number>> {
     const sums: Record<string, number> = {}
     for (const { task } of this.tasks)
@@ -106,7 +106,7 @@ export class MemoryWorker {
   private begin(): void {
     for (const { task } of this.tasks) task.advance(this.now)
     this.run()
-    // Only now do the tasks know that they have caught up.
+    // Advance the tasks, which have only just learned that they are caught up.
     for (const { task } of this.tasks) task.advance(this.now)
     this.run()
   }
@@ -177,7 +177,6 @@ export class MemoryWorker {
   }
 }
 
-/** From 0 to `count` - 1. */
 function range(count: number): number[] {
   return Array.from({ length: count }, (_, number) => number)
 }

@@ -122,7 +122,7 @@ export class TestDriver {
   }
 }
 
-/** A test without a cluster has no schema registry either, so its formats are replaced by JSON, as in the state. */
+/** Replaces schema registry formats with JSON, as state stores do, because the test driver has no registry. */
 function withoutSchemas({ name, nodes }: Topology): Topology {
   const plain = (node: Node): Node =>
     node.kind === 'step' ? node : { ...node, key: forState(node.key), value: forState(node.value) }

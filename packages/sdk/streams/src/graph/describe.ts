@@ -1,12 +1,12 @@
 import type { Input, Node, Settings } from './node.ts'
 import { changelogTopic, inputsOf, type SubTopology, storesOf, type Topology } from './topology.ts'
 
-/** A topology as JSON data: to read, and to compare with that of the next version. */
+/** A topology as JSON data, for display and for comparison with the next application version. */
 export interface Description {
   readonly application: string
-  /** The number of this version. Only the description that a running application stores has it. */
+  /** The application version. It is set only in the description that a running application stores. */
   readonly version?: number
-  /** The numbers of the earlier versions, by a hash of each. Only the stored description has them. */
+  /** The earlier version numbers, keyed by topology hash. They are set only in a stored description. */
   readonly earlier?: Readonly<Record<string, number>>
   /** Whether object keys are equal regardless of field order. Missing if the application was first started by a release without this feature. */
   readonly hasSortedKeys?: boolean
@@ -21,7 +21,7 @@ export interface Description {
 
 export interface SubTopologyDescription {
   readonly id: number
-  /** The name that identifies its tasks. Only in the description that a running application stores. */
+  /** The name that identifies the sub-topology's tasks. It is set only in a stored description. */
   readonly name?: string
   readonly nodes: readonly NodeDescription[]
 }
@@ -33,12 +33,15 @@ export interface NodeDescription {
   readonly topic?: string
   readonly inputs: readonly Input[]
   readonly settings: Settings
-  /** The kinds of its aggregates. Missing in descriptions of earlier versions. */
+  /** The kinds of the step's aggregates. Descriptions written by earlier releases lack this field. */
   readonly kinds?: string
-  /** All grace periods (`late`) that it has had, oldest first, under their stored name. Only in the description that a running application stores, and only if it has changed. */
+  /**
+   * Every grace period (`late`) that the step has had, oldest first. It is set only in a stored description, and only
+   * if the grace period has changed. The field name is part of the stored format.
+   */
   readonly lates?: readonly string[]
   readonly stores: readonly string[]
-  /** The stores of other steps that it reads. */
+  /** The stores of other steps that this step reads. */
   readonly reads: readonly string[]
 }
 
@@ -46,7 +49,7 @@ export interface NodeDescription {
 export interface InternalTopic {
   readonly name: string
   readonly kind: 'repartition' | 'changelog'
-  /** Missing if it is derived from the input topics. */
+  /** The partition count, or undefined if it is derived from the input topics. */
   readonly partitions?: number
   readonly config: Readonly<Record<string, string>>
 }
@@ -54,17 +57,24 @@ export interface InternalTopic {
 const NO_LIMIT = String(2n ** 63n - 1n)
 
 /**
- * A record's timestamp is its event time, which can be in the future, as can timers. By default, brokers reject timestamps more than an hour ahead, and a
- * cluster can be configured to replace all timestamps with the log append time.
+ * Topic settings that preserve any timestamp. Event times and timers can be in the future, but by default brokers
+ * reject timestamps more than an hour ahead. A cluster may also be configured to replace timestamps with the log append
+ * time.
  */
 export const ANY_TIME = {
   'message.timestamp.type': 'CreateTime',
   'message.timestamp.after.max.ms': NO_LIMIT,
   'message.timestamp.before.max.ms': NO_LIMIT,
 }
-/** A state entry, a change with its old value, or a failed record with its error can be larger than the application's own records. */
+/**
+ * Internal topics need a higher size limit, because state entries, changes with their old values and dead letters can
+ * be larger than the application's own records.
+ */
 export const LARGE = { 'max.message.bytes': String(16 * 1024 * 1024) }
-/** Records are deleted once they have been processed, and not before. Small segments free the space sooner. */
+/**
+ * The settings of repartition topics. Records are deleted only after processing, and small segments free the space
+ * sooner.
+ */
 const REPARTITION = {
   'cleanup.policy': 'delete',
   'retention.ms': '-1',
@@ -131,7 +141,7 @@ function describeNode(node: Node): NodeDescription {
   }
 }
 
-/** One line for each step, with what it reads from. */
+/** Formats a topology as text, with one line for each step and its inputs. */
 export function describeAsText({ application, parts, globalTables, internalTopics }: Description): string {
   const lines = [application]
   for (const { id, nodes } of parts) {

@@ -42,7 +42,7 @@ export function diagram({ application, parts }: Description): string {
   ].join('\n')
 }
 
-/** A column for each step on the longest path from a topic. */
+/** Lays out a sub-topology. A step's column is the length of the longest path from a topic to that step. */
 function layOut({ nodes }: SubTopologyDescription, top: number): Layout {
   const columns = new Map<string, number>()
   const rows: number[] = []

@@ -71,7 +71,8 @@ export function topologyFingerprint({ parts }: Description): string {
 function otherStructure(before: NodeDescription, after: NodeDescription): string | null {
   if (before.type !== after.type) return `it was ${before.type} and is ${after.type} now`
   for (const setting of new Set([...STRUCTURE, ...Object.keys({ ...before.settings, ...after.settings })])) {
-    // A join of two streams marks matched records only if its kind needs that.
+    // A join's `kind` may change, except in a stream-stream join, where the kind decides whether the state marks
+    // matched records.
     if (CHANGEABLE.includes(setting) || (setting === 'kind' && !('before' in before.settings))) continue
     const [old, next] = [before.settings[setting], after.settings[setting]]
     if (old !== next) return `${setting} was ${old ?? 'not set'} and is ${next ?? 'not set'} now`
@@ -82,7 +83,10 @@ function otherStructure(before: NodeDescription, after: NodeDescription): string
   return lost.length === 0 ? null : `it no longer has ${lost.join(', ')}`
 }
 
-/** Keys in another format have other bytes, and so other partitions and entries. A custom format cannot be compared. */
+/**
+ * Describes a change of key format, or returns null. Another format gives a key other bytes, and so another partition
+ * and state entry. Custom formats cannot be compared.
+ */
 function otherKeys(before: Description, after: Description, topics: readonly string[]): string | null {
   for (const topic of topics) {
     const [old = 'custom', next = 'custom'] = [before.keyFormats?.[topic], after.keyFormats?.[topic]]
@@ -94,13 +98,17 @@ function otherKeys(before: Description, after: Description, topics: readonly str
 
 type StepIn = readonly [Lineage, NodeDescription]
 
-/** State belongs to the partitions of the topics that its task reads. So each input of a step must keep one of them. */
+/**
+ * Describes an incompatible change of a step's inputs, or returns null. State is tied to the partitions that the task
+ * reads, so each input must keep at least one of its topics.
+ */
 function otherInput([old, before]: StepIn, [next, after]: StepIn): string | null {
   const shares = (a: readonly string[] = [], b: readonly string[] = []): boolean => a.some((one) => b.includes(one))
   const sides = next.sourceTopics(after)
   for (const [at, topics] of old.sourceTopics(before).entries())
     if (!shares(topics, sides[at])) return `it read ${formatList(topics)} and reads ${formatList(sides[at] ?? [])} now`
-  // Internal topics are named after the side of a join, whatever is written to them.
+  // Swapping the sides of a join does not change the names of its internal topics, so compare the original input
+  // topics.
   const [[left, right], [nextLeft, nextRight]] = [old.originTopics(before), next.originTopics(after)]
   if (!shares(left, nextLeft) && shares(left, nextRight) && shares(right, nextLeft)) return 'its sides were swapped'
   const [tables, nextTables] = [old.groupedTables(before), next.groupedTables(after)].map((all) =>

@@ -6,13 +6,16 @@ import { subTopologyName, type SubTopology, type Topology } from './topology.ts'
 
 /** The version history of an application, stored beside the description of the latest version. */
 export interface History {
-  /** For each step added after the first version: the version in which its state started. Commits of earlier versions belong to a different step. */
+  /**
+   * The version that introduced each step, for steps added after the first version. Older commits belong to a different
+   * step with the same name.
+   */
   readonly since: Readonly<Record<string, number>>
   /** The steps that a version has dropped. */
   readonly dropped: Readonly<Record<string, DroppedStep>>
-  /** By topic: the name of the sub-topology that read it last. */
+  /** Maps each topic to the name of the sub-topology that read it last. */
   readonly readers: Readonly<Record<string, string>>
-  /** By topic: the sub-topology that read it before that one. */
+  /** Maps each topic to the sub-topology that read it before the one in `readers`. */
   readonly formerReaders: Readonly<Record<string, string>>
   /** The oldest version that assigns each topic to the same tasks as this one. Tasks of older versions must not run at the same time. */
   readonly sharesTasksFrom: number
@@ -22,7 +25,7 @@ interface DroppedStep {
   /** The first version without the step. */
   readonly version: number
   readonly since: number
-  /** The topics that it has read. */
+  /** The topics that the dropped step read. */
   readonly sides: string
 }
 
@@ -50,7 +53,7 @@ export function findEarlierVersion(program: Description, { description }: Stored
   return topologyId(program) === topologyId(description) ? undefined : description.earlier?.[topologyId(program)]
 }
 
-/** The history for a worker of an earlier version that restarts. */
+/** Returns the history as of `version`, for a worker of that older version that restarts. */
 export function historyUntil(version: number, history: History): History {
   return {
     ...history,
@@ -59,7 +62,7 @@ export function historyUntil(version: number, history: History): History {
   }
 }
 
-/** What is stored when a version replaces another one. */
+/** Returns the description and history to store when `program` replaces the stored version. */
 export function nextVersion(
   program: Description,
   stored: StoredVersion | null,
@@ -94,7 +97,8 @@ function nextSteps(
     if (old.steps.has(step.name)) return since[step.name] ?? 0
     const last = dropped[step.name]
     const topics = [next.sourceTopics(step), next.originTopics(step)].flat(2)
-    // No version without the step has processed a record of its inputs, for example because that version was rolled back in time.
+    // The state of a dropped step is still intact if no version without the step has processed its inputs, for example
+    // after a quick rollback.
     const isIntact =
       last !== undefined && last.sides === String(next.sourceTopics(step)) && lastActiveVersion(topics) < last.version
     return isIntact ? last.since : version
@@ -114,7 +118,7 @@ function latest<T>(entries: readonly (readonly [string, T])[]): Record<string, T
   return Object.fromEntries(entries.slice(-MAX_HISTORY))
 }
 
-/** By topic: the name of the sub-topology that reads it. */
+/** Maps each topic to the name of the sub-topology that reads it. */
 export function readersByTopic(description: Description): Record<string, string> {
   return Object.fromEntries(
     namedTopics(description).flatMap(({ name, topics }) => topics.map((topic) => [topic, name] as const)),
@@ -137,17 +141,24 @@ function namedTopics({ parts }: Description): NamedTopics[] {
   })
 }
 
-/** A sub-topology that reads a topic of an earlier one is its successor: it inherits its tasks, their state and their transactions. */
+/**
+ * Names the sub-topologies. One that shares a topic with a sub-topology of the stored version inherits its name, and
+ * with that its tasks, state and transactions.
+ */
 export function withNames(topology: Topology, stored: Description | undefined): Topology {
   const before = stored === undefined ? [] : namedTopics(stored)
   const inherited = namesFrom(before, topology.parts, new Set())
-  // If a new version splits a sub-topology, one half can inherit the default name of the other half, and only one would run. That half then keeps its name.
+  // When a new version splits a sub-topology, one half may inherit a name that is the other half's default name, and
+  // only one of them would run. In that case, each default name is reserved for its owner.
   const isUnique = new Set(inherited).size === inherited.length
   const names = isUnique ? inherited : namesFrom(before, topology.parts, new Set(topology.parts.map(subTopologyName)))
   return { ...topology, parts: topology.parts.map((subTopology, at) => ({ ...subTopology, name: names[at] })) }
 }
 
-/** The name of each sub-topology: that of an earlier one with a common topic, or else its own. A name in `reserved` is only used by the one that owns it. */
+/**
+ * Returns a name for each sub-topology: the name of an earlier sub-topology that shares a topic, or else its default
+ * name. Names in `reserved` cannot be inherited by another sub-topology.
+ */
 function namesFrom(
   before: readonly NamedTopics[],
   parts: readonly SubTopology[],
@@ -167,7 +178,7 @@ function namesFrom(
   })
 }
 
-/** Adds the values of `late` with which stored timers may have been set. */
+/** Records each step's earlier grace periods (`late`), because stored timers may have been set with them. */
 export function withGracePeriods(present: Description, stored: Description | undefined): Description {
   const before = new Map((stored?.parts ?? []).flatMap(({ nodes }) => nodes.map((node) => [node.name, node] as const)))
   const parts = present.parts.map((subTopology) => ({

@@ -5,10 +5,10 @@ import { Lineage } from './lineage.ts'
 
 /** Why a version of an application is incompatible with the state that another version has stored. */
 export interface Incompatibility {
-  /** Null if it concerns the whole application. */
+  /** The affected step, or null if the problem concerns the whole application. */
   readonly step: string | null
   readonly why: string
-  /** What to do. */
+  /** How the user can resolve the problem. */
   readonly fix: string
 }
 
@@ -19,7 +19,7 @@ export type Refusal = Incompatibility
 export interface Past {
   /** Returns whether a new step has the name of one that was dropped, whose internal topics may still have records. */
   readonly isReused?: (step: string) => boolean
-  /** Returns whether an earlier release has emitted rows of these topics that are not all recorded yet. */
+  /** Returns whether these topics still have rows that an earlier release emitted without recording them as emitted. */
   readonly isAdopting?: (topics: readonly string[]) => boolean
 }
 
@@ -64,7 +64,7 @@ function shapeOf(nodes: readonly NodeDescription[]): string {
   return JSON.stringify(nodes.map(({ type, settings }) => [type, settings['kind']]))
 }
 
-/** The way forward that every step has. It is the end of a sentence. */
+/** Returns the fix that works for any step, renaming it and dropping its state, worded as the end of a sentence. */
 export function renaming(lineage: Lineage, name: string): string {
   const step = lineage.steps.get(name) as NodeDescription
   if (step.type === 'answer' || 'by' in step.settings) {
@@ -93,7 +93,10 @@ export function abandonedTopics(before: Description, after: Description): string
   })
 }
 
-/** `what` is the first line of the message, and `fix` comes before those of the steps. */
+/**
+ * Builds the error for an incompatible version. `what` is the first line of the message, and `fix` precedes the fixes
+ * for the individual steps.
+ */
 export function incompatibleError(what: string, refusals: readonly Incompatibility[], fix = ''): MillraceError {
   return new MillraceError('CONFIG_INVALID', [`${what}:`, ...refusals.map(({ why }) => why)].join('\n'), {
     fix: [...new Set([fix, ...refusals.map((one) => one.fix)])].join(' ').trim(),

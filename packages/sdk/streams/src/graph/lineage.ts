@@ -19,19 +19,24 @@ export class Lineage {
     return topicsReadBy([...this.nodes.values()])
   }
 
-  /** For each input of a step: the topics from which its task reads the rows. Their partitions are those of its state. */
+  /**
+   * Returns the topics that the task reads for each input of a step. The step's state is partitioned like these topics.
+   */
   sourceTopics(step: NodeDescription): string[][] {
     return step.inputs.map(({ node }) => topicsReadBy(this.upstream([node], ({ type }) => type !== 'read')))
   }
 
-  /** For each input of a step: the application's input topics from which its rows originate, also through internal topics. */
+  /** Returns the application's input topics that feed each input of a step, directly or through internal topics. */
   originTopics(step: NodeDescription): string[][] {
     return step.inputs.map(({ node }) =>
       topicsReadBy(this.upstream([node])).filter((topic) => !this.repartitions.has(topic)),
     )
   }
 
-  /** The tables whose old values a step subtracts, because it aggregates their groups. Empty for other steps. */
+  /**
+   * Returns the tables whose groups a step aggregates, and whose old values it therefore subtracts. The list is empty
+   * for other steps.
+   */
   groupedTables(step: NodeDescription): NodeDescription[] {
     const way = this.upstream(this.predecessors(step), ({ type }) => type === 'read' || type === 'write')
     const grouping = way.filter(({ type }) => type === 'groupBy').map(({ name }) => name)
@@ -52,7 +57,10 @@ export class Lineage {
     return this.downstream(topics).filter(({ stores }) => stores.length > 0)
   }
 
-  /** The steps whose state is wrong if records of a topic are replayed. A table converges to the same values, and so do the steps downstream of it. */
+  /**
+   * Returns the steps whose state would be wrong if a topic were replayed. Tables and the steps downstream of them are
+   * excluded, because they converge to the same values.
+   */
   countingFrom(topic: string): NodeDescription[] {
     const isTable = ({ type }: NodeDescription): boolean => type === 'table'
     const asStreams = this.downstream([topic], (node) => !isTable(node))

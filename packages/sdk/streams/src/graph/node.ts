@@ -4,8 +4,8 @@ import type { StoreSpec } from '../task/store.ts'
 import type { StepContext } from '../task/step-context.ts'
 
 /**
- * The operator graph. The typed tables and windows of the API and the functions with timers compile to the same nodes: plain data, and for a step
- * the function that creates its operator. Nodes are in topological order.
+ * A node of the operator graph. Tables, windows and `process` functions all compile to the same kinds of node. A node
+ * is plain data, except for the function that creates a step's operator. Nodes are kept in topological order.
  */
 export type Node = SourceNode | StepNode | SinkNode
 
@@ -49,13 +49,13 @@ export interface SinkNode {
   readonly inputs: readonly [Input]
   readonly key: Format<unknown>
   readonly value: Format<unknown>
-  /** The kind of its keys, as in `keyFormats` of `Description`. */
+  /** The kind of key format, as in `Description.keyFormats`. */
   readonly keyFormat?: string | undefined
   /** The partition count of an internal topic. Default: that of its source. */
   readonly partitions?: number
   /** The partition for a row with this key. If it is missing or returns undefined, the key's bytes determine the partition. */
   readonly partitionOf?: (key: unknown) => number | undefined
-  /** Returns the bytes to partition by, where equal keys may be encoded differently in the record. */
+  /** The format that yields the bytes to partition by, for topics in which equal keys can have different encodings. */
   readonly partitionKey?: Format<unknown>
   /** The fallback that an internal topic receives for a row that cannot be written. */
   readonly fallback?: (row: Row) => Pick<Row, 'key' | 'value'>
@@ -70,19 +70,22 @@ export type OperatorFactory = (context: StepContext) => Receive
 export interface StepNode {
   readonly kind: 'step'
   readonly name: string
-  /** What it does, such as `map` or `aggregate`. */
+  /** The operation, such as `map` or `aggregate`. */
   readonly type: string
   readonly inputs: readonly Input[]
   /** The state stores that this step owns. */
   readonly stores: readonly StoreSpec[]
-  /** The stores of other steps that it reads. They are in the same sub-topology. */
+  /** The stores of other steps that this step reads. They are in the same sub-topology. */
   readonly reads: readonly string[]
   readonly settings: Settings
-  /** The kinds of its aggregates, such as `count, sum`. */
+  /** The kinds of the step's aggregates, such as `count, sum`. */
   readonly kinds?: string
   /** The grace period, by which the step's watermark lags behind its inputs. */
   readonly lateMs?: number | undefined
-  /** If timers emit results: how long after the inputs have passed their event time. The downstream watermark lags by that much. */
+  /**
+   * How far, in event time, the results that the step emits from timers lag behind its inputs. The downstream watermark
+   * lags by the same amount.
+   */
   readonly delayMs?: number | undefined
   /** For `asOf`: how long it keeps the versions of its second input. */
   readonly keepMs?: number

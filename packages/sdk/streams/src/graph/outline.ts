@@ -13,7 +13,8 @@ export function buildOutline({ application, parts, globalTables, internalTopics,
   const listed = new Set(parts.flatMap(({ nodes }) => nodes.flatMap(({ stores }) => stores)))
   const changelogs = internalTopics.filter(({ kind }) => kind === 'changelog')
   const all = changelogs.map(({ name }) => name.slice(`${application}-`.length, -'-changelog'.length))
-  // No node lists a store with `isAdded`. It is in the sub-topology of the store before it.
+  // The node descriptions omit stores with `isAdded`. Such a store belongs to the same sub-topology as the store listed
+  // before it.
   const withAdded = (store: string): StoreSpec[] => {
     const later = all.slice(all.indexOf(store) + 1)
     const end = later.findIndex((name) => listed.has(name))

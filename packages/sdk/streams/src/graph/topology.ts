@@ -8,7 +8,7 @@ import type { Input, Node, SinkNode, SourceNode, StepNode } from './node.ts'
 export interface SubTopology {
   /** The first number of a task's id: task `1_3` is partition 3 of sub-topology 1. */
   readonly id: number
-  /** The name that it had in an earlier version of the application. */
+  /** The name inherited from an earlier version of the application. */
   readonly name?: string | undefined
   readonly nodes: readonly Node[]
   readonly sources: readonly SourceNode[]
@@ -21,20 +21,20 @@ export interface SubTopology {
 export interface Topology {
   /** The name of the application: the group ID, and the prefix of internal topics. */
   readonly name: string
-  /** In topological order. */
+  /** All nodes, in topological order. */
   readonly nodes: readonly Node[]
   readonly parts: readonly SubTopology[]
   /** The global tables. Every worker runs this sub-topology once, for all partitions. */
   readonly globals: SubTopology
   /** Whether object keys are equal regardless of field order. */
   readonly hasSortedKeys?: boolean
-  /** The repartition topics that are partitioned by the bytes of their keys nevertheless. */
+  /** The repartition topics that are partitioned by the unsorted bytes of their keys, despite `hasSortedKeys`. */
   readonly unsortedTopics?: readonly string[]
 }
 
 /**
- * Names a sub-topology after the first topic that it reads, which no other one reads. The name is stable across versions, so workers of both versions share
- * the tasks, cannot write a result twice, and a task finds its state.
+ * Names a sub-topology after its first topic, which no other sub-topology reads. The name is stable across versions, so
+ * during an upgrade old and new workers share the same tasks and state, and no result is written twice.
  */
 export function subTopologyName({ id, name, sources }: SubTopology): string {
   return name ?? sources[0]?.topic ?? String(id)
@@ -84,7 +84,7 @@ export function writersOf({ parts }: Topology, topic: string): SubTopology[] {
   return parts.filter(({ sinks }) => sinks.some((sink) => sink.role === 'repartition' && sink.topic === topic))
 }
 
-/** For each topic that a sub-topology reads, the IDs of these tasks. */
+/** Maps each topic that a sub-topology reads to the IDs of the tasks that write to it. */
 export function writerTasks(
   topology: Topology,
   subTopology: SubTopology,
@@ -95,7 +95,7 @@ export function writerTasks(
   return Object.fromEntries(subTopology.sources.map(({ topic }) => [topic, writersOf(topology, topic).flatMap(tasks)]))
 }
 
-/** The groups of `copartitionGroups` in all sub-topologies. Topics that are joined with a common one belong together, too. */
+/** Returns the co-partition groups of all sub-topologies, merging groups that share a topic. */
 export function joinedTopics(parts: readonly SubTopology[]): string[][] {
   return connectedComponents(parts.flatMap(copartitionGroups))
 }
@@ -133,7 +133,7 @@ export function buildTopology(name: string, nodes: readonly Node[]): Topology {
   const sources = local.filter((node) => node.kind === 'source')
   const groups = connectedComponents([
     ...local.map((node) => [node.name, ...dependencies(node, local)]),
-    // A consumer group has one offset per partition, so one task reads it for all.
+    // Sources of the same topic must share a task, because a consumer group has only one offset per partition.
     ...sources.map(({ topic }) => sources.filter((other) => other.topic === topic).map((other) => other.name)),
   ])
   const parts = Map.groupBy(local, (node) => groups.find((group) => group.includes(node.name)))
@@ -153,7 +153,7 @@ export function hasTtl(node: Node): boolean {
   return node.kind === 'step' && 'ttl' in node.settings
 }
 
-/** The names of the nodes whose results go on to look up a value in a table, or a version of `asOf`. */
+/** Returns the names of the nodes that are upstream of a table lookup or an `asOf` lookup. */
 export function upstreamOfLookups({ steps }: SubTopology): ReadonlySet<string> {
   const found = new Set<string>()
   for (const { name, type, inputs } of steps.toReversed()) {

@@ -5,7 +5,7 @@ export type Read = (bytes: Uint8Array) => unknown
 
 /** A double holds integers of this many digits exactly, so dividing one by a power of ten rounds correctly. */
 const MAX_DIGITS = 15
-/** V8 would keep a longer string as a tree of its pieces. */
+/** The longest string that is built by concatenation. V8 would represent a longer one as a rope. */
 const MAX_JOINED = 12
 const MAX_READERS = 256
 

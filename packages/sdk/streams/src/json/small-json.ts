@@ -2,21 +2,21 @@ import { type Format, json, type PlainFormat } from '@millrace/client'
 import { objectReader, type Read, readScalar } from './reader.ts'
 import { SMALL_BYTES, writeSmall } from './writer.ts'
 
-/** How many lists of fields one topic or store can have readers for. */
+/** The maximum number of object shapes (field lists) with a generated reader, per topic or store. */
 const MAX_SHAPES = 8
-/** After a value that did not fit, this many go to `json()` at once. So other data pays for few attempts. */
+/** How many values skip the fast path after one has failed it. This keeps the overhead low for unsuitable data. */
 const BACKOFF = 16
 
 /**
- * Returns exactly what `json()` does, but faster for small values, for which `JSON.parse` and `JSON.stringify` take a
- * large part of a task's time. Each topic and store has its own, which learns the fields that occur there.
+ * A faster equivalent of `json()` for small values, where `JSON.parse` and `JSON.stringify` take much of a task's time.
+ * Each topic and store has its own instance, which learns the fields that occur there.
  */
 export class SmallJson implements PlainFormat<unknown> {
   private readonly readers: Read[] = []
   private skippedReads = 0
   private skippedWrites = 0
 
-  /** Returns the format itself, unless it is `json()`. */
+  /** Replaces `json()` with a new `SmallJson`, and returns any other format unchanged. */
   static for<T>(format: Format<T>): Format<T> {
     return format === json() ? (new SmallJson() as Format<T>) : format
   }
@@ -39,7 +39,7 @@ export class SmallJson implements PlainFormat<unknown> {
     return value
   }
 
-  /** A reader that fits moves one place forward, so that the most frequent one is tried first. */
+  /** Tries each reader in turn. The one that matches moves up one position, so frequent shapes are tried first. */
   private readObject(bytes: Uint8Array): unknown {
     const { readers } = this
     for (let at = 0; at < readers.length; at++) {

@@ -1,21 +1,23 @@
-// Writes small values of plain data in ASCII as JSON, without creating their text. Each function takes a position in the
-// slab, and returns the next one. It returns `FAILED` if the value is too large, or needs anything that is not done here.
+// Writes small, plain ASCII values as JSON bytes, without building a string. Each function takes a position in the slab
+// and returns the next position, or `FAILED` if the value is too large or unsupported.
 
-/** Node's own functions are as fast for larger documents. */
+/** The size limit of the fast path. For larger documents, Node's own functions are just as fast. */
 export const SMALL_BYTES = 256
 
 const SLAB_BYTES = 16_384
-/** A value is checked before it is written, so a number and closing brackets can exceed the limit by this much. */
+/**
+ * Spare room in the slab. The limit is checked only before each value, so a number and closing brackets can overrun it.
+ */
 const SLACK_BYTES = SMALL_BYTES + 64
-/** This is beyond every limit. */
+/** The position that signals failure. It is so large that every later limit check fails too. */
 const FAILED = 2 * SLAB_BYTES
 const BILLION = 1e9
 
 const slab = { memory: new ArrayBuffer(0), bytes: new Uint8Array(), start: 0, limit: 0, isWriting: false }
 
-/** Returns the bytes of `JSON.stringify`, or undefined. */
+/** Returns the same bytes as `JSON.stringify`, or undefined if the value is too large or unsupported. */
 export function writeSmall(value: unknown): Uint8Array | undefined {
-  // A getter of the value can get here again.
+  // A getter on the value could call this function reentrantly.
   if (slab.isWriting) return undefined
   if (slab.start + SMALL_BYTES + SLACK_BYTES > slab.bytes.length) {
     slab.memory = new ArrayBuffer(SLAB_BYTES)
@@ -49,7 +51,7 @@ function object(bytes: Uint8Array, start: number, fields: Record<string, unknown
   let at = start
   bytes[at++] = 0x7b
   for (const name in fields) {
-    // V8 removes this form of the check from the loop, but not `Object.hasOwn`.
+    // V8 optimizes `hasOwnProperty` away in this loop, but not `Object.hasOwn`.
     if (!Object.prototype.hasOwnProperty.call(fields, name)) continue
     if (at > start + 1) bytes[at++] = 0x2c
     at = string(bytes, at, name)

@@ -30,7 +30,7 @@ export const STREAMS_CONNECTION_FIELDS = {
   ...CONNECTION_FIELDS,
   bootstrap: argument.optional(CONNECTION_FIELDS.bootstrap),
   brokers: any,
-  // What is passed by mistake may be options with a password.
+  // The value is kept out of error messages, because a caller may mistakenly pass options that contain a password.
   client: { expected: 'the result of createClient', fits: isClient, optional: true, secret: true },
 }
 

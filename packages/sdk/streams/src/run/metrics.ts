@@ -65,7 +65,7 @@ async function taskMetrics(
     return { ...status, records: 0, commits: 0, failedRecords: 0, inputs: [], dropped: [], stores: [] }
   const { loop, state } = running
   const names = subTopology.stores.map(({ name }) => name)
-  // The task may stop at this moment.
+  // Reading the sizes fails if the task is just stopping.
   const sizes = await state.sizes(names).catch(() => [])
   return {
     ...status,

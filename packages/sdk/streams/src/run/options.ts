@@ -141,7 +141,7 @@ export function runSettings(world: World, options: RunOptions, application: stri
   return { ...settings, deadLetterTopic: typeof onError === 'object' ? onError.deadLetter : null }
 }
 
-/** Throws as `runSettings` does. */
+/** Validates the options that `app.check` and `app.run` share. Throws `MillraceError` CONFIG_INVALID. */
 export function checkSettings(
   options: CheckOptions,
   call = 'app.check',

@@ -8,7 +8,10 @@ export interface OutageWatchDeps {
   readonly idleMs: number
 }
 
-/** A call that takes this many ticks shows an outage. A stall of this process counts as one tick, however long it is. */
+/**
+ * A call that takes this many timer ticks indicates an outage. A stall of this process counts as one tick, however long
+ * it lasts.
+ */
 const OUTAGE_TICKS = 8
 const TICK_MS = 250
 const MAX_RECOVERY_MS = 60_000
@@ -39,7 +42,7 @@ export class OutageWatch {
     this.seenAt = this.clock.now()
   }
 
-  /** Waits for a call that a healthy cluster answers at once. */
+  /** Awaits a call that a healthy cluster completes immediately, and records an outage if it is slow. */
   async observe<T>(call: Promise<T>): Promise<T> {
     let ticks = 0
     const timer = this.world.every(TICK_MS, () => ++ticks >= OUTAGE_TICKS && this.note()).unref()

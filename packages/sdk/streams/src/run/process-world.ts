@@ -64,10 +64,10 @@ async function openDatabase(directory: string): Promise<Database> {
   }
 }
 
-/** A copy needs neither the info logs nor the lock file. */
+/** The files that a database copy omits: LevelDB's info logs and lock file. */
 const LEFT_OUT = /^(LOG|LOG\.old|LOCK)$/
 
-/** SSTables are immutable and are hard-linked, so gigabytes take milliseconds. */
+/** Copies a database. SSTables are immutable, so they are hard-linked, and gigabytes take only milliseconds. */
 async function copyDatabase(from: string, to: string): Promise<void> {
   await mkdir(to, { recursive: true })
   const names = (await readdir(from)).filter((name) => !LEFT_OUT.test(name))

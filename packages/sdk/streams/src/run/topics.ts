@@ -18,11 +18,14 @@ export type PartitionCounts = ReadonlyMap<string, number>
 
 interface TopicCounts {
   readonly existing: PartitionCounts
-  /** As the application needs them. */
+  /** The partition counts that the application needs. */
   readonly counts: Map<string, number>
 }
 
-/** Those of the topics that exist. Rejects if the user may not see one: a listing would omit it, as if it did not exist. */
+/**
+ * Describes the named topics that exist. Rejects if the user is not authorized for one, whereas a topic listing would
+ * silently omit it.
+ */
 export async function findTopics(
   { admin }: Client,
   names: readonly string[],
@@ -35,7 +38,7 @@ export async function findTopics(
   return outcomes.filter((one) => !(one instanceof Error)) as TopicMetadata[]
 }
 
-/** Another worker may create the topics at the same time. */
+/** Creates topics, tolerating another worker that creates them at the same time. */
 export async function createTopics({ admin }: Client, topics: readonly NewTopic[]): Promise<void> {
   if (topics.length === 0) return
   await admin.createTopics(topics).catch((error: unknown) => throwUnless(ErrorCode.TOPIC_ALREADY_EXISTS, error))
@@ -105,8 +108,11 @@ async function checkNotDeleted({ admin }: Client, stored: Description, missing: 
 }
 
 /**
- * Applies the settings that correctness depends on to internal topics of earlier versions, where they have the cluster defaults. Topic overrides are kept.
- * Rejects if a setting is wrong and the user may not change it, because the cluster's retention would delete state. Other errors are logged.
+ * Applies the required settings to internal topics that an earlier release created with cluster defaults. Topic
+ * overrides are kept.
+ *
+ * Rejects if the user may not correct a wrong setting, because the cluster's retention would delete state. Other errors
+ * are logged.
  */
 export async function completeConfigs({ admin }: Client, topology: Topology, log: Logger): Promise<void> {
   const topics = describe(topology).internalTopics
@@ -129,7 +135,10 @@ export async function completeConfigs({ admin }: Client, topology: Topology, log
   }
 }
 
-/** A task reads the settings of a table's topic only after a day of downtime, which is too late to learn that it may not. */
+/**
+ * Checks at startup that the user may read the settings of each table's topic. A task needs them only after a day of
+ * downtime, which is too late to discover a missing ACL.
+ */
 export async function checkTableAccess({ admin }: Client, { parts }: Topology, log: Logger): Promise<void> {
   for (const topic of new Set(parts.flatMap(({ stores }) => stores.flatMap((store) => store.topic ?? []))))
     await admin.topicConfigs(topic).catch((error: unknown) => {
@@ -142,7 +151,7 @@ export function countTasks({ sources }: SubTopology, counts: PartitionCounts): n
   return Math.max(...sources.map(({ topic }) => counts.get(topic) ?? 0))
 }
 
-/** In the order of their partitions. */
+/** Returns the task IDs of a sub-topology, in partition order. */
 export function taskIds(subTopology: SubTopology, counts: PartitionCounts): string[] {
   return Array.from({ length: countTasks(subTopology, counts) }, (_, partition) => taskId(subTopology, partition))
 }
@@ -166,8 +175,8 @@ function resultTopics({ nodes }: Topology): NewTopic[] {
 }
 
 /**
- * A repartition topic has as many partitions as the topics that it is joined with. If all of them are repartition topics, the largest input of the sub-topologies
- * that write them decides.
+ * Decides the partition count of every topic. A repartition topic matches the topics that it is joined with. If those
+ * are all repartition topics, they match the largest input of the sub-topologies that write them.
  */
 function partitionCounts(topology: Topology, existing: PartitionCounts): Map<string, number> {
   const counts = knownCounts(topology, existing)
@@ -178,7 +187,7 @@ function partitionCounts(topology: Topology, existing: PartitionCounts): Map<str
     const joined = groups.find((group) => group.includes(topic)) ?? [topic]
     const open = joined.filter((one) => !counts.has(one))
     const fixed = Math.max(0, ...joined.map((one) => counts.get(one) ?? 0))
-    // Sub-topologies can write to each other, so those that are being decided are treated as 0.
+    // Sub-topologies can write to each other in a cycle, so topics whose count is being computed count as 0.
     for (const one of open) counts.set(one, 0)
     const read = open.flatMap((one) => writersOf(topology, one)).flatMap(({ sources }) => sources)
     const count = fixed > 0 ? fixed : Math.max(1, ...read.map((source) => decide(source.topic)))
@@ -190,7 +199,9 @@ function partitionCounts(topology: Topology, existing: PartitionCounts): Map<str
   return counts
 }
 
-/** The input topics, and internal topics that exist or whose partition count the application has set. */
+/**
+ * Returns the partition counts that are already fixed: those of existing topics, and those that the application sets.
+ */
 function knownCounts({ name, nodes }: Topology, existing: PartitionCounts): Map<string, number> {
   const counts = new Map<string, number>()
   for (const node of nodes) {
@@ -203,7 +214,10 @@ function knownCounts({ name, nodes }: Topology, existing: PartitionCounts): Map<
   return counts
 }
 
-/** With more partitions a key maps to a different one, which lacks its state. */
+/**
+ * Throws if partitions were added to the input of a stateful step. Keys would then map to partitions that lack their
+ * state.
+ */
 function checkState({ name }: Topology, subTopology: SubTopology, { existing, counts }: TopicCounts): void {
   const tasks = countTasks(subTopology, counts)
   for (const store of subTopology.stores) {

@@ -4,7 +4,7 @@ import type { World } from './world.ts'
 
 /** How often a warning of one kind is repeated. */
 const REPEAT_MS = 30_000
-/** How many kinds of warnings are emitted in that time. */
+/** The maximum number of distinct warnings that are emitted within `REPEAT_MS`. */
 const MAX_KINDS = 100
 
 const ignore = (): void => undefined
@@ -15,7 +15,7 @@ export class WarningLog implements Logger {
   readonly info = ignore
   private readonly world: World
   private readonly application: string
-  /** By kind of warning, oldest first. */
+  /** The recently emitted warnings, keyed by kind, oldest first. */
   private readonly emitted = new Map<string, { readonly atMs: number; repeats: number }>()
 
   constructor(world: World, application: string) {
@@ -26,7 +26,8 @@ export class WarningLog implements Logger {
   warn({ task, error }: LogFields, event: string): void {
     const denial = findAuthorizationError(error)
     const cause = denial ?? (error instanceof Error ? error : null)
-    // The messages of other errors differ for each record or partition.
+    // Group warnings by error name, because messages differ for each record or partition. Only denials are grouped by
+    // message.
     const repeats = this.admit(`${event} ${denial?.message ?? cause?.name}`)
     if (repeats === null) return
     const subject = typeof task === 'string' ? `${this.application}, task ${task}` : this.application
@@ -47,7 +48,9 @@ export class WarningLog implements Logger {
     return this
   }
 
-  /** The number of repeats since the last warning of this kind; null if this one must not be emitted. */
+  /**
+   * Returns how many warnings of this kind were suppressed since the last one, or null if this one is suppressed too.
+   */
   private admit(kind: string): number | null {
     const now = this.world.now()
     const last = this.emitted.get(kind)
@@ -66,7 +69,10 @@ export class WarningLog implements Logger {
   }
 }
 
-/** Adds the message of the field `error` as `reason`. A JSON logger omits it otherwise, because `message` is not enumerable. */
+/**
+ * Wraps a logger so that it logs `error.message` as `reason`. A JSON logger would otherwise omit it, because `message`
+ * is not enumerable.
+ */
 export function withReasons(log: Logger): Logger {
   const explain = (fields: LogFields): LogFields =>
     fields['error'] instanceof Error

@@ -65,7 +65,7 @@ export class Worker implements AsyncDisposable {
   private readonly queries: Queries
   private readonly watch: InputWatch
   private readonly runners = new Map<string, TaskRunner>()
-  /** The tasks that are stopping. The group does not wait for those that it has dropped. */
+  /** The tasks that are still stopping. They are tracked here because the group does not wait for dropped tasks. */
   private readonly stopping = new Set<Promise<void>>()
   private readonly assigned = Promise.withResolvers<void>()
   private readonly end = Promise.withResolvers<void>()
@@ -164,7 +164,8 @@ export class Worker implements AsyncDisposable {
     this.globals = await GlobalTables.open({ ...this.deps, pauseTasks }, (error) => this.fail(error))
     this.group.share(this.rollout.works)
     await Promise.race([this.assigned.promise, this.end.promise])
-    // From here on an error must not be lost, so this is a promise that nobody has handled yet.
+    // Use a fresh promise without handlers, so that a later error surfaces as an unhandled rejection instead of being
+    // lost.
     this.ended = this.end.promise.then(() => undefined)
   }
 
@@ -205,12 +206,12 @@ export class Worker implements AsyncDisposable {
         void this.watch.look()
       },
       onFailed: (error) => this.fail(explainError(topology.name, error)),
-      // The owner of the client has closed it.
+      // Close the worker when the application closes its client.
       onClosed: () => void (this.closing ?? this.close()),
     })
   }
 
-  /** By task: how many changes the local state has applied. */
+  /** How many changes the local state of each task has applied. */
   private get changes(): Readonly<Record<string, number>> {
     const used = [...this.standbys.all, ...this.runners.values()].map(({ id, changes }) => [id, changes] as const)
     return { ...this.copies.changes, ...Object.fromEntries(used) }
@@ -242,12 +243,12 @@ export class Worker implements AsyncDisposable {
     return this.closing
   }
 
-  /** Resolves when no task processes records. Each then waits for its `turn`. */
+  /** Restarts all tasks. Resolves once they have stopped processing records; each then waits for its `turn`. */
   private restartTasks({ commit = true } = {}): Promise<unknown> {
     return Promise.all([...Array.from(this.runners.values(), (runner) => runner.restart({ commit })), ...this.stopping])
   }
 
-  /** Partitions were added to an input, or the cluster was restored from a backup. */
+  /** Called when partitions were added to an input, or the cluster was restored from a backup. */
   private async adapt(change: 'grown' | 'restored'): Promise<void> {
     const { client, topology, counts, settings } = this.deps
     const failed = (error: Error): never => {
@@ -266,7 +267,8 @@ export class Worker implements AsyncDisposable {
     if (change === 'restored') await storeAgain(client, this.deps).catch(failed)
     if (this.closing !== null) return
     for (const [topic, count] of next) counts.set(topic, count)
-    // A task that exists for a larger input may get a new partition, and tasks downstream of a repartition topic need markers from all that write to it.
+    // Restart the existing tasks too. They may gain a partition of a smaller input, or must now expect markers from
+    // more upstream tasks.
     void this.restartTasks()
     // The worker joins its group only when the global tables are loaded.
     if (this.globals !== null) this.group.share(this.rollout.works)
@@ -303,7 +305,7 @@ export class Worker implements AsyncDisposable {
     this.stopping.add(ended)
     await ended
     this.stopping.delete(ended)
-    // It may have restarted in the meantime.
+    // Release the state, unless the task has been started here again in the meantime.
     if (!this.runners.has(name)) this.copies.release(name, runner.changes)
   }
 
@@ -337,8 +339,8 @@ function explainError(group: string, error: Error): Error {
 }
 
 /**
- * The denial behind an error, or else the error itself. A lookup is denied as `describe`, but the result names the operation that the application needs
- * on the resource, so that one command suffices.
+ * Returns the authorization error that caused an error, or else the error itself. A denied `describe` is reported as
+ * the operation that the application really needs, so that the user can fix it with one ACL command.
  */
 function unwrapDenial(error: Error, { name, nodes }: Topology, deadLetterTopic: string | null): Error {
   const denial = findAuthorizationError(error)

@@ -8,7 +8,10 @@ import { type StepContext, isIncomplete } from '../task/step-context.ts'
 import { type Expiry, type ExpiringStore, expiringStore } from './expiry.ts'
 import { emitComputed, emitDeletion, orNothing } from './tables.ts'
 
-/** Stored with the states of a group: hashes of the values that could not be added, unless `remove` rejects them anyway. */
+/**
+ * The field of a group's state that lists hashes of the values that could not be added, so that they are not subtracted
+ * later. Values that `remove` rejects anyway are not listed.
+ */
 const UNCOUNTED = '$uncounted'
 
 /**
@@ -52,7 +55,7 @@ export class AggregateOperator {
     const { context, combined, totals, store } = this
     const { key, value } = row
     const hasOld = removed !== undefined || row.old !== null
-    // The deletion of a value in a table has an old value.
+    // A deletion from a table has no value, but must not be dropped: its old value has to be subtracted.
     if ((key === null || !hasOld) && isIncomplete(row, context)) return
     totals.expire(key, row.timestamp)
     const { value: before, timestamp: time } = totals.entry(key)
@@ -85,7 +88,7 @@ export class AggregateOperator {
     )
   }
 
-  /** The states without the old value of a row. */
+  /** Subtracts a row's old value from the states. */
   private without(states: States, row: Row, terms?: Terms): States {
     const { combined } = this
     const uncounted = readUncounted(states)
@@ -94,18 +97,20 @@ export class AggregateOperator {
     try {
       return withUncounted(combined.remove(states, row.old, terms), uncounted)
     } catch (error) {
-      // If it cannot be added either, it was not counted, and its record has failed.
+      // Report the error, unless `add` rejects the value too. In that case it was never counted, and its record has
+      // already failed.
       if (row.old === null || orNothing(() => combined.add(undefined, row.old)).error === undefined)
         this.context.failed(error, row)
       return states
     }
   }
 
-  /** The states after a value that could not be added. */
+  /** Records in the states that a value could not be added, so that it is not subtracted later. */
   private withFailed(left: States | undefined, value: unknown): States | undefined {
     const states = left ?? this.combined.start()
     const isRefused = (run: () => States): boolean => orNothing(run).error !== undefined
-    // `remove` may reject it only in combination with the group's current values.
+    // A value that is always rejected need not be recorded. Test `add` on an empty state too, because `remove` may fail
+    // only with the group's current values.
     if (isRefused(() => this.combined.remove(states, value)) && isRefused(() => this.combined.add(undefined, value)))
       return left
     return withUncounted(states, [...readUncounted(states), hashValue(value)])

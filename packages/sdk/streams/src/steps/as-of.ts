@@ -12,15 +12,18 @@ export type Versions = Chunk<unknown>
 export interface AsOfJoin extends Join {
   readonly stores: { readonly versions: string; readonly timers: string; readonly held: string }
   readonly keepMs: number
-  /** If versions can arrive after newer records, a record waits until the watermark is this far beyond it. Otherwise null. */
+  /**
+   * How far the watermark must pass a record before it is joined, or null if versions cannot arrive after newer
+   * records.
+   */
   readonly waitMs: number | null
   /** The table that has the versions, if its values expire. */
   readonly table: TableReader<unknown, unknown> | undefined
 }
 
 /**
- * Joins each record of input 0 with the version of its key that was valid at the time of the record. Input 1 has the versions. They are kept for `keepMs`
- * after the next one; the latest one stays.
+ * Joins each record (input 0) with the version of its key (input 1) that was valid at the record's time. A version is
+ * kept for `keepMs` after it is superseded. The latest version is always kept.
  */
 export function asOf({ stores, keepMs, waitMs, table, kind, merge }: AsOfJoin): OperatorFactory {
   return (context) => {
@@ -35,7 +38,7 @@ export function asOf({ stores, keepMs, waitMs, table, kind, merge }: AsOfJoin): 
       if (items.length === 1 && items[0]?.value === null) versions.delete(key, timestamp)
       else if (first > 0) versions.set(key, { items, last: 0 }, timestamp)
       const last = items.at(-1)
-      // The timer of this deletion may have been set with a shorter `keep`.
+      // Set the deletion's timer again, in case the original was set with a shorter `keep`.
       if (items.length > 1 && last?.value === null) timers.set(last.time + keepMs, key)
     }
     const timers = context.timers(stores.timers, forget, 'records')
@@ -54,7 +57,8 @@ export function asOf({ stores, keepMs, waitMs, table, kind, merge }: AsOfJoin): 
     const join = (row: Row): void => {
       const items = versions.get(row.key)?.items ?? []
       const version = items.findLast((item) => item.time <= row.timestamp)
-      // The table may not have emitted the expiry of its current value yet. A join that has lost one side can have the timestamp of an earlier version.
+      // Look the current value up in the table, which may not have emitted its expiry yet. Expiry is detected by value,
+      // because a join that has lost one side can have the timestamp of an earlier version.
       const isCurrent = lookup !== undefined && version === items.at(-1) && lookup(row.key).timestamp === version?.time
       const unexpired = isCurrent ? lookup(row.key, undefined, row.timestamp) : undefined
       const hasExpired = isCurrent && !isDeepStrictEqual(unexpired?.value, lookup(row.key).value)

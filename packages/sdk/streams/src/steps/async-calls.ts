@@ -17,7 +17,7 @@ export interface AsyncCalls {
 /** A commit waits for all calls, so the queue holds only as many as complete in this many rounds. */
 const MAX_ROUNDS = 16
 
-/** A call is a straggler when it takes this many times as long as a typical one. */
+/** A call counts as a straggler once its duration exceeds the typical duration by this factor. */
 const STRAGGLER_FACTOR = 4
 /** The weight of the last call in the typical duration. */
 const SMOOTHING = 0.1
@@ -37,7 +37,7 @@ export class AsyncOperator {
   private readonly emit: (row: Row) => void
   /** Batches whose results have not been emitted, in the order of their rows. */
   private readonly batches: Batch[] = []
-  /** The subset that waits for a free slot. */
+  /** The batches that are waiting for a free call slot. */
   private readonly ready: Batch[] = []
   /** The batch that takes the next row. */
   private filling: Batch | null = null
@@ -117,7 +117,10 @@ export class AsyncOperator {
     batch.finish?.()
   }
 
-  /** What to do for each row: emit its result, or throw. A failed batch is retried row by row, so that one row cannot fail the others. */
+  /**
+   * Makes the call, and returns for each row a function that emits its result or throws. A failed batch is retried row
+   * by row, so that one row cannot fail the others.
+   */
   private async outcomes(rows: readonly Row[]): Promise<(() => void)[]> {
     try {
       const results = await this.withTimeout(rows)
@@ -130,7 +133,7 @@ export class AsyncOperator {
     }
   }
 
-  /** Sequential, so that `concurrency` is not exceeded. */
+  /** Retries the rows one at a time, so that `concurrency` is not exceeded. */
   private async oneByOne(rows: readonly Row[]): Promise<(() => void)[]> {
     const outcomes: (() => void)[] = []
     for (const row of rows) if (!this.pending.hasEnded()) outcomes.push(...(await this.outcomes([row])))

@@ -3,17 +3,21 @@ import type { OnTimer } from '../task/timers.ts'
 
 export interface Closing {
   readonly timers: string
-  /** It has closed, by the watermark or by the clock. It can be called again. `isPast` indicates whether `onPast` is called next. */
+  /**
+   * Called, possibly more than once, when the watermark or the clock closes a window. `isPast` is true if `onPast`
+   * follows immediately.
+   */
   readonly onEnd: (end: number, key: unknown, isPast: boolean) => void
-  /** The watermark has passed it, so no record can belong to it any more. */
+  /** Called when the watermark has passed the window's end, so that no more records can belong to it. */
   readonly onPast: (end: number, key: unknown) => void
 }
 
 /**
- * Timers for anything that has an end time. Returns the function that sets them. On an idle topic, the clock closes what has records. The state that is
- * needed to recognise or join further records is kept until `onPast`.
+ * Returns a function that sets a timer for the end of a window. On an idle topic, the clock closes the window, but the
+ * state needed to recognize or join further records is kept until `onPast`.
  *
- * The mark of a timer is the index of the grace period with which it was stored. If that is not the longest one, it fires early, and is set again.
+ * A timer's mark is the index of the grace period with which it was stored. Unless that is the longest grace period,
+ * the timer fires early and is set again.
  */
 export function closingTimers(
   context: StepContext,

@@ -11,7 +11,10 @@ import { type Lookup, orNothing, type ReadableTable, StoredRecord } from './tabl
 /** What a step has emitted for one row of a table, as JSON data. */
 export type Emission = readonly unknown[]
 
-/** Without transactions it is written before the table, so that a replayed record finds what was emitted last. */
+/**
+ * The store of `EmittedRows`. Without transactions it is written before the table, so that a replayed record finds what
+ * was emitted last.
+ */
 export function emittedStore(name: string, key: Format<unknown>, owner: string): StoreSpec {
   return { name, keys: plainKeys(key), value: json(), role: 'internal', isAdded: true, writeOrder: 'first', owner }
 }
@@ -27,16 +30,16 @@ export interface Emitter<E extends Emission> {
   readonly project: (record: StreamRecord, before: E | null) => E | null
   /** Replaces one emission by another. */
   readonly replace: (row: Row, before: E | null, after: E | null) => void
-  /** It is called after `replace` for a row that has changed without a record. */
+  /** Called after `replace` when the background job, rather than a record, has changed a row. */
   readonly corrected?: (row: Row, last: E) => void
 }
 
 /**
- * Records what a step has emitted for each row of a table, so that it retracts exactly that, whichever version of the
- * application runs by then.
+ * Records what a step has emitted for each row of a table, so that any later application version can retract exactly
+ * that.
  *
- * Functions cannot be compared. So after each start, a background job computes all rows again and corrects those that
- * differ. The same job passes the existing rows of the table to a new step.
+ * There is no way to tell whether the user's functions have changed. So after each start, a background job recomputes
+ * all rows and corrects those that differ. The same job feeds the table's existing rows to a new step.
  */
 export class EmittedRows<E extends Emission> {
   private readonly context: StepContext
@@ -82,7 +85,7 @@ export class EmittedRows<E extends Emission> {
     const { context, skipped } = this
     const { table, store } = this.emitter
     for (const name of table.reads) yield* context.scan(name).each((key) => this.reconcile(key))
-    // The deletion of a row does not arrive here if today's functions leave that row out.
+    // Check the recorded keys too. If the current functions filter a row out, its deletion never reaches this step.
     yield* context.scan(store).each((key) => this.reconcile(key))
     if (!skipped.needsHeaders) context.adopting.delete(store)
     if (!skipped.hasFailed && !skipped.needsHeaders) return
@@ -105,7 +108,7 @@ export class EmittedRows<E extends Emission> {
     })
   }
 
-  /** Returns null if the state does not suffice to compute the row. */
+  /** Recomputes a row from the state, or returns null if the state is not sufficient. */
   private recompute(key: unknown, before: E | null): { readonly row: Row; readonly after: E | null } | null {
     const { lookups } = this.context
     lookups.hasFailed = lookups.needsHeaders = false
@@ -119,8 +122,8 @@ export class EmittedRows<E extends Emission> {
     const { hasFailed, needsHeaders } = this.context.lookups
     if (needsHeaders) this.skipped.needsHeaders = true
     else if (hasFailed || error !== undefined) this.skipped.hasFailed = true
-    // A failure retracts nothing. But a row without an emission gets the one that a record would have, such as that of a
-    // left join without its right side.
+    // A failed lookup never retracts an earlier result. If nothing has been emitted yet, emit what a record would have
+    // produced, such as a left join result without its right side.
     return needsHeaders || (hasFailed && before !== null) ? null : found
   }
 }

@@ -11,7 +11,10 @@ export interface Expiry {
   readonly ttlMs: number
 }
 
-/** The timers, and the time of each key's timer: a key from before the TTL was added has none, and one from before it was shortened has a late one. */
+/**
+ * Returns the stores for the timers and for the time of each key's timer. The latter reveals keys that have no timer or
+ * a late one, because they were written before the TTL was added or shortened.
+ */
 export function expiryStores(expiry: Expiry | null, key: Format<unknown>): StoreSpec[] {
   if (expiry === null) return []
   const name = `${expiry.timers}-times`
@@ -21,7 +24,10 @@ export function expiryStores(expiry: Expiry | null, key: Format<unknown>): Store
   ]
 }
 
-/** When an entry with this timestamp expires. That is not before its timer, which a key from before the TTL lacks. */
+/**
+ * Returns when an entry with this timestamp expires. It never expires before its timer, and a key written before the
+ * TTL was added has no timer.
+ */
 export function expiresAt(context: StepContext, { timers, ttlMs }: Expiry, key: unknown, timestamp: number): number {
   return Math.max(timestamp + ttlMs + 1, context.store<unknown, number>(`${timers}-times`).get(key) ?? Infinity)
 }
@@ -34,13 +40,16 @@ const GRACE_MS = 1000
 
 /** A store whose entries may expire. */
 export interface ExpiringStore<K, V> extends Store<K, V> {
-  /** Expires the entry of a key if its TTL had elapsed at `time`. Otherwise it would remain until the watermark reaches its timer, which depends on other records. */
+  /**
+   * Expires a key's entry now if its TTL had elapsed at `time`. Waiting for its timer would make the result depend on
+   * how other records advance the watermark.
+   */
   expire(key: K, time: number): void
 }
 
 /**
- * A store whose entries expire `ttlMs` after their timestamp, if there is an expiry. An entry has one timer. If it was renewed by then, the timer sets the next
- * one.
+ * Wraps a store so that entries expire `ttlMs` after their timestamp, if a TTL is set. Each entry has one timer, which
+ * reschedules itself if the entry has been updated since.
  */
 export function expiringStore<K, V>(
   context: StepContext,

@@ -20,12 +20,12 @@ export interface WindowStep {
 }
 
 /**
- * Marks the state of a window whose final result was emitted by the clock. Further records for it are late. No aggregate can have this name, because it is
- * a field of the results.
+ * The field that marks a window whose final result was triggered by the clock, so that further records for it are late.
+ * No aggregate can be named `end`, because results already have that field.
  */
 const CLOSED = 'end'
 
-/** The result of a window, for queries. One that is closed has none any more. */
+/** Returns a function that converts a window's state to a query result. Closed windows are hidden. */
 export function windowQueryResult({ result }: CombinedAggregate<unknown>): (state: States) => unknown {
   return (state) => (CLOSED in state ? undefined : result(state))
 }
@@ -51,7 +51,8 @@ export function fixedWindows(step: WindowStep, bounds: WindowBounds): OperatorFa
         if (!isPast) states.set(at, { ...state, [CLOSED]: end }, timestamp)
       } catch (error) {
         if (!(error instanceof RefusedError)) throw error
-        // The state is too large to add the mark, which is all that is needed from now on.
+        // The state is too large to add the closed mark. Store the mark alone, since nothing else is needed from now
+        // on.
         states.set(at, { [CLOSED]: end }, timestamp)
       }
       emitResult(at, state, { timestamp, headers: NO_HEADERS })
@@ -83,7 +84,7 @@ export function fixedWindows(step: WindowStep, bounds: WindowBounds): OperatorFa
           states.set(at, after, timestamp)
           if (step.emit === 'onChange') emitResult(at, after, { timestamp, headers: row.headers })
         } catch (error) {
-          // The other windows of the record still get it.
+          // Defer the error, so that the record is still added to its other windows.
           failure ??= { error }
         }
       }

@@ -14,14 +14,17 @@ import { emitChange, orNothing, type ReadableTable, StoredRecord } from './table
 // 2. `respond`, beside the right table, stores the subscribers. It responds at once, and again whenever the right value changes.
 // 3. `resolve`, beside the left table, joins the response with the current left value, unless that refers to another key by now.
 
-/** A left key subscribes to a right key, or unsubscribes. */
+/** A message with which a left key subscribes to a right key, or unsubscribes. */
 export interface Subscription extends Subscriber {
   readonly isOver: boolean
-  /** In a record without a key: the right key, as bytes in Base64, that could not be written. */
+  /** The right key in Base64, if it could not be written as the record's key. */
   readonly refused?: string
 }
 
-/** No right row can have a key that its schema rejects. Without a response to that effect, the result would keep the previous match. */
+/**
+ * The fallback for a subscription whose key the schema rejects. No right row can have that key, but the left side still
+ * needs a response, or it would keep its previous match.
+ */
 export function withoutKey(rightKeys: TextFormat<unknown>): (unsent: Row) => Pick<Row, 'key' | 'value'> {
   return ({ key, value }) => ({
     key: null,
@@ -30,7 +33,7 @@ export function withoutKey(rightKeys: TextFormat<unknown>): (unsent: Row) => Pic
   })
 }
 
-/** The value of the right key `of`, both as bytes in Base64. The value is null if there is none. */
+/** A response with the right key (`of`) and its value, both in Base64. The value is null if the key does not exist. */
 export interface SubscriptionResponse {
   readonly of: string
   readonly value: string | null
@@ -55,12 +58,15 @@ export function asText<T>(given: Format<T>, context: FormatContext): TextFormat<
   }
 }
 
-/** Stands for zero bytes in Base64. The subscriber list uses the empty string for its head. */
+/** Represents an empty key. Its Base64 form, the empty string, is reserved for the head of the subscriber list. */
 const EMPTY_KEY = '='
 
 type ForeignKeyExtractor = (value: unknown) => unknown
 
-/** Finds the right key of a left value, also as a string. Throws if it cannot be encoded: its subscription would get no response. */
+/**
+ * Returns a function that extracts the right key from a left value, along with its string form. It throws if the key
+ * cannot be encoded, because the subscription would never receive a response.
+ */
 function references(
   context: StepContext,
   keyOf: ForeignKeyExtractor,
@@ -78,7 +84,7 @@ export interface Side {
   readonly table: ReadableTable
   readonly keys: TextFormat<unknown>
   readonly values: TextFormat<unknown>
-  /** The store of its `EmittedRows`. */
+  /** The name of this side's `EmittedRows` store. */
   readonly emitted: string
 }
 
@@ -90,7 +96,7 @@ export interface ForeignKeyJoin extends Join {
   readonly right: Side
 }
 
-/** A value that its format cannot encode has the same digest as any other such value. */
+/** Hashes a value. All values that the format cannot encode have the same digest. */
 function digestOf({ values }: Side, value: unknown): string {
   return digest(orNothing(() => values.encode(value)).value ?? '')
 }
@@ -99,7 +105,8 @@ function digestOf({ values }: Side, value: unknown): string {
 type Referrer = readonly [from: string, digest: string] | readonly [from: string, digest: string, to: string]
 
 export function subscribe({ name, keyOf, kind, merge, left, right }: ForeignKeyJoin): OperatorFactory {
-  // The right values are in other tasks, so only the source text can show that `merge` has changed.
+  // Detect a change of `merge` by its source text. Its results cannot be recomputed here, because the right values are
+  // in other tasks.
   const version = digest(`${kind} ${String(merge)}`)
   return (context) => {
     const emit = context.output()
@@ -115,14 +122,16 @@ export function subscribe({ name, keyOf, kind, merge, left, right }: ForeignKeyJ
       store: left.emitted,
       project(record, before) {
         const { key, value } = record
-        // Results get the key of the last record. A key from the state can have another field order.
+        // Results keep the key bytes of the last record, because a key read from the state can have a different field
+        // order.
         const from = record instanceof StoredRecord && before !== null ? before[0] : encode(key)
         const own = [from, version + digestOf(left, value)] as const
         const to = reference(value)
         return to === null ? own : [...own, right.keys.encode(to.key)]
       },
       replace(row, before, after) {
-        // An adopted row has subscribed with the key of its record, which need not be the recorded one.
+        // Unsubscribe under both encodings of the key. An earlier release subscribed with the record's key, which may
+        // differ from the one in `before`.
         if (before !== null)
           for (const from of new Set([before[0], encode(row.key)]))
             if (from !== after?.[0] || before[2] !== after[2]) send(row, before, { from, isOver: true })
@@ -134,7 +143,7 @@ export function subscribe({ name, keyOf, kind, merge, left, right }: ForeignKeyJ
   }
 }
 
-/** Input 0 has the subscriptions, input 1 the changes of the right table. */
+/** Responds to subscriptions (input 0), and notifies subscribers of changes to the right table (input 1). */
 export function respond(store: string, right: Side): OperatorFactory {
   const { table, keys, values } = right
   return (context) => {
@@ -177,7 +186,10 @@ export function respond(store: string, right: Side): OperatorFactory {
   }
 }
 
-/** Input 0 has the responses, input 1 the changes of the left table. The results are stored, because they are made of two messages. */
+/**
+ * Joins responses (input 0) with the left table (input 1). The results are stored, because each is built from two
+ * separate messages.
+ */
 export function resolve({ name: store, keyOf, kind, merge, left: { table }, right }: ForeignKeyJoin): OperatorFactory {
   const { keys, values } = right
   return (context) => {
@@ -201,14 +213,15 @@ export function resolve({ name: store, keyOf, kind, merge, left: { table }, righ
     return (row, input) => {
       if (input === 0) context.expireJoined(row.key, row.timestamp)
       const { value: left = null, timestamp } = input === 1 ? row : lookup(row.key)
-      // The subscription has already reported the error.
+      // Ignore an error here, because the `subscribe` step has already reported it.
       const refersTo = orNothing(() => reference(left)).value
-      // Without a reference there will be no response.
+      // A row without a foreign key will receive no response, so update its result now.
       if (refersTo === null) return change(row, () => (left !== null && kind === 'left' ? merge(left, null) : null))
       if (input === 1) return
       const { of, value } = row.value as SubscriptionResponse
       if (refersTo.of !== of) return
-      // A change of the right side can be older than the result that it replaces, which `asOf` would then keep as the latest version.
+      // Use the later timestamp. A right-side change can be older than the result that it replaces, and `asOf` would
+      // then treat the old result as the latest.
       const source = { timestamp: Math.max(row.timestamp, timestamp), headers: row.headers }
       change(new Row(row.key, null, source), () => {
         if (value !== null) return merge(left, values.decode(value))

@@ -14,7 +14,7 @@ import { orNothing, type ReadableTable, type TableFunction } from './tables.ts'
 export interface Grouping {
   readonly step: string
   readonly combined: CombinedAggregate<unknown>
-  /** Its repartition topic. */
+  /** The aggregate's repartition topic. */
   readonly topic: string
   readonly store: string
 }
@@ -27,13 +27,16 @@ export interface GroupBy {
   readonly groupings: readonly Grouping[]
 }
 
-/** JSON data in a list, or the bytes of another format in Base64, after a character that tells the kind of format. */
+/**
+ * A stored key or value. JSON data is wrapped in an array. Other formats are stored in Base64, prefixed with a
+ * character that identifies the kind of format.
+ */
 type Stored = readonly [unknown] | string
 
 /** A row's group, its value, and the `Terms` of that value or null. */
 type Membership = readonly [group: Stored, value: Stored, terms: unknown]
 
-/** Wraps the error of an aggregate's function, which is reported with the name of that step. */
+/** Wraps an error from an aggregate's function, so that it is reported under the aggregate step's name. */
 class TermsError extends Error {}
 
 /** Rekeys the values of a table: a change is subtracted from the old group and added to the new one. */
@@ -91,7 +94,7 @@ class GroupWriter {
     const { terms } = this.grouping.combined
     if (terms === null) return [key, value, null]
     try {
-      // An aggregate gets the value as it comes out of the repartition topic.
+      // Compute the terms from the decoded value, which is what the aggregate will read from the repartition topic.
       return [key, value, throughJson(terms(this.values.decode(value)))]
     } catch (cause) {
       throw new TermsError('an aggregate has failed', { cause })

@@ -10,14 +10,17 @@ import type { Timers } from '../task/timers.ts'
 
 interface Held {
   readonly value: unknown
-  /** As in `Row`. */
+  /** The original JSON bytes. See `Row.bytes`. */
   readonly bytes?: Uint8Array | null
   readonly headers: readonly RecordHeader[]
-  /** For `onError`, which gets the record as it was read. */
+  /** The original input record, which `onError` needs. */
   readonly input: ConsumedRecord | null
 }
 
-/** The store of `HeldRows`. Workers of earlier versions ignore it, so its rows are released when a newer one owns the task again. */
+/**
+ * The store of `HeldRows`. Earlier releases ignore it, so its rows stay there until a newer release runs the task
+ * again.
+ */
 export function heldStore(name: string, key: Format<unknown>, value: Format<unknown>): StoreSpec {
   const format = forState(value)
   const held: Format<Held> = {
@@ -34,14 +37,14 @@ export function heldStore(name: string, key: Format<unknown>, value: Format<unkn
 }
 
 /**
- * Buffers rows until the watermark reaches them, because a record is processed before the watermark that follows from it. The rows are stored
- * in a list for each key and timestamp. The step sets a timer for that timestamp.
+ * Buffers rows until the watermark reaches them. This is needed because a record is processed before it advances the
+ * watermark. Rows are stored in one list per key and timestamp, and the step sets a timer for each list.
  */
 export class HeldRows {
   private readonly context: StepContext
   private readonly lists: Lists<unknown, Held>
   private readonly receive: (row: Row) => void
-  /** By key: how many lists there are, and the bounds of their times. */
+  /** For each key, the number of lists and their first and last timestamps. */
   private readonly keys = new Map<string, { readonly first: number; readonly last: number; readonly lists: number }>()
   private readonly store: string
 
@@ -65,7 +68,7 @@ export class HeldRows {
     this.context.load(this.context.scan<PartKey>(this.store).each(found))
   }
 
-  /** Whether rows of the key wait. */
+  /** Whether any rows are buffered for this key. */
   has(key: unknown): boolean {
     return this.keys.size > 0 && this.keys.has(this.context.keyId(key))
   }
@@ -75,7 +78,10 @@ export class HeldRows {
     return this.keys.size > 0 && (this.keys.get(this.context.keyId(key))?.first ?? Infinity) <= timestamp
   }
 
-  /** Returns when to call `release` for the key. A row with an implausible time waits only for the rows before it. */
+  /**
+   * Buffers a row, and returns the time at which to call `release`. A row with an implausible timestamp waits only for
+   * the rows ahead of it.
+   */
   add({ key, value, bytes, timestamp, headers }: Row, waitMs = 0): number {
     const before = this.context.isPlausible(timestamp) ? undefined : this.keys.get(this.context.keyId(key))
     const time = before?.last ?? Math.ceil(timestamp) + waitMs
@@ -88,7 +94,7 @@ export class HeldRows {
   release(time: number, key: unknown): boolean {
     const rows: { readonly row: Row; readonly input: ConsumedRecord | null }[] = []
     this.lists.visit(key, time, ({ time: timestamp, value: { value, bytes = null, headers, input } }) => {
-      // Stored values are immutable, and a function may mutate its value.
+      // Copy the row, because a user function may mutate its value and stored values must not change.
       rows.push({ row: new Row(key, value, { timestamp, headers, value, bytes }).copy(), input })
     })
     if (rows.length === 0) return false

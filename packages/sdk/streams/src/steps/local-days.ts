@@ -1,5 +1,5 @@
 export const DAY_MS = 86_400_000
-/** Windows need few days at a time. */
+/** Limits the cache of day boundaries. Windows need only a few days at a time. */
 const MAX_DAYS = 1000
 
 /**
@@ -23,7 +23,7 @@ export class LocalDays {
     return time + this.offsetAt(time)
   }
 
-  /** The day that a time is in. */
+  /** Returns the number of the day that contains this time. */
   of(time: number): number {
     if (this.start(this.last) <= time && time < this.start(this.last + 1)) return this.last
     let day = Math.floor((this.clockAt(time) - this.beginMs) / DAY_MS)

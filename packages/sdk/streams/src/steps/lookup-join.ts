@@ -28,8 +28,8 @@ export interface TablePair extends Join {
 }
 
 /**
- * Joins two tables by their keys. A change on either side changes the result. `store` has the keys of the results, so
- * that each gets its tombstone, even if a new version would not have emitted it.
+ * Joins two tables by key. A change on either side updates the result. `store` holds the keys of emitted results, so
+ * that each receives its tombstone even if a new version would not have emitted that result.
  */
 export function tableJoin({ left, right, kind, merge }: TablePair, store: string): OperatorFactory {
   return (context) => {
@@ -43,10 +43,11 @@ export function tableJoin({ left, right, kind, merge }: TablePair, store: string
     }
     const pair = (key: unknown, since?: number): Joinable => {
       const [a, b] = [readLeft(key, since), readRight(key, since)]
-      // The entry of a store changes in place.
+      // Copy the fields, because a store updates its entries in place.
       return { left: a.value ?? null, right: b.value ?? null, timestamp: Math.max(a.timestamp, b.timestamp) }
     }
-    // Both sides can be derived from one table. Then a change arrives from both, and the first row has already emitted all of it.
+    // If both sides derive from the same table, one change arrives twice. The first row emits its full effect, so
+    // remember what has been seen.
     let lastSeen: { readonly changes: readonly Change[]; readonly count: number } | null = null
     return (row) => {
       const changes = context.changes.all
@@ -86,7 +87,7 @@ export function readJoined({ left, right, kind, merge }: TablePair): TableReader
   }
 }
 
-/** Null where this kind of join has no result. */
+/** Merges both values, or returns null if a side that this kind of join requires is missing. */
 function joinValues(left: unknown, right: unknown, { kind, merge }: Join): unknown {
   const isMissing =
     kind === 'outer' ? left === null && right === null : left === null || (kind === 'inner' && right === null)

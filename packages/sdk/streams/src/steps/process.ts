@@ -55,7 +55,7 @@ export interface ProcessContext<K = unknown, S = unknown, O = unknown> {
 
 export interface ProcessStep {
   readonly state: Readonly<Record<string, { readonly store: string; readonly expiry: Expiry | null }>>
-  /** The store for the current time of each timer, and the one of `TimerQueue`. */
+  /** The names of two stores: one with each key's timer times, and one for the `TimerQueue`. */
   readonly timerTimes: string
   readonly timers: string
   /** The store of rows that wait for a timer. */
@@ -68,7 +68,10 @@ export interface ProcessStep {
 /** The timers of a key by name. */
 export type TimerTimes = Readonly<Record<string, { readonly at: number; readonly clock: ProgramClock }>>
 
-/** Timers of a key that set each other for the same time would block the task for ever. */
+/**
+ * Limits how many timers of one key may fire at the same timestamp. Timers that keep setting each other would block the
+ * task forever.
+ */
 const MAX_AT_ONE_TIME = 10_000
 
 /** Runs user functions with per-key state and timers. */
@@ -88,7 +91,7 @@ export class ProcessOperator implements ProcessContext {
   private fired = -Infinity
   /** The states whose entries expire. */
   private readonly stores: ExpiringStore<unknown, unknown>[] = []
-  /** The stores of `state`. */
+  /** The stores behind all user-defined state. */
   private readonly all: Store<unknown, unknown>[] = []
   private readonly times: Store<unknown, TimerTimes>
   private readonly emit: (row: Row) => void
@@ -119,7 +122,7 @@ export class ProcessOperator implements ProcessContext {
     }
     this.timers = {
       set: (name, given, { clock = 'event' } = {}) => {
-        // This is how applications express "never".
+        // Applications use `Number.MAX_SAFE_INTEGER` to mean "never".
         const time = given === Number.MAX_SAFE_INTEGER ? LAST_TIME : given
         if (!isTime(time))
           throw new TypeError(`a timer needs a timestamp in milliseconds since 1970, not ${String(time)}`)
@@ -128,7 +131,8 @@ export class ProcessOperator implements ProcessContext {
         if (before?.at === at && before.clock === clock) return
         this.queues[clock].set(at, this.key)
         this.times.set(this.key, { ...others, [name]: { at, clock } }, this.timestamp)
-        // A timer that is rescheduled with each record would be stored for each of them.
+        // Remove the old timer. Otherwise a timer that every record reschedules would leave one stored entry per
+        // record.
         const isShared = Object.values(others).some((other) => other.at === before?.at && other.clock === before.clock)
         if (before !== undefined && !isShared && !this.held.has(this.key))
           this.queues[before.clock].forget(before.at, this.key)
@@ -158,7 +162,10 @@ export class ProcessOperator implements ProcessContext {
     }
   }
 
-  /** A function may have mutated a value after setting it. The commit could not attribute that error to a record. */
+  /**
+   * Validates the key's state again, because a user function may have mutated a value after setting it. At commit time,
+   * the error could no longer be attributed to a record.
+   */
   private checkState(row: StreamRecord): void {
     for (const store of this.all)
       try {
@@ -168,7 +175,10 @@ export class ProcessOperator implements ProcessContext {
       }
   }
 
-  /** A record waits for the timers of its key that are due before it. Otherwise it could reschedule them in a backlog, but not when it is read at once. */
+  /**
+   * Whether the key has a timer that is due before this row. The row must then wait, or it could reschedule a timer
+   * during a backlog that would already have fired in live processing.
+   */
   private hasTimerBefore(row: Row): boolean {
     const times = this.times.get(row.key)
     if (times === undefined || !this.context.isPlausible(row.timestamp)) return false
@@ -190,13 +200,15 @@ export class ProcessOperator implements ProcessContext {
     for (const value of values) this.emit(new Row(key, value, { timestamp, headers, value: own, bytes }))
   }
 
-  /** What is due for the key at this time: its timers, and then the rows that have waited for them, which may set others. */
+  /**
+   * Fires the key's timers for this time, then processes the rows that waited for them. Those rows may set more timers.
+   */
   private fire(clock: ProgramClock, time: number, key: unknown): void {
     this.fireTimers(clock, time, key)
     if (clock === 'event' && this.held.release(time, key)) this.fireTimers(clock, time, key)
   }
 
-  /** A timer that was rescheduled or cleared has another time in the state, or none. */
+  /** Fires the key's due timers according to the state, so that timers that were rescheduled or cleared are skipped. */
   private fireTimers(clock: ProgramClock, time: number, key: unknown): void {
     const isDue = ([, timer]: [string, TimerTimes[string]]): boolean => timer.clock === clock && timer.at === time
     // A timer can set another one for the same time.

@@ -6,16 +6,22 @@ import type { OnTimer, Timers } from '../task/timers.ts'
 import { RefusedError } from '../task/topic-limits.ts'
 import type { WindowStep } from './fixed-windows.ts'
 
-/** `end` is the time of the last record. */
+/** A session window. `end` is the time of its last record. */
 export interface Session {
   readonly start: number
   readonly end: number
   readonly states: States
-  /** The clock has closed it: the final result was emitted, and records between its bounds are late. */
+  /**
+   * Set when the clock has closed the session. Its final result has been emitted, so records within its bounds are
+   * late.
+   */
   readonly isClosed?: true
 }
 
-/** A record beyond `late` still belongs to an open session that it touches, and can merge it with one that has ended. Sessions are kept for this many more grace periods. */
+/**
+ * How many extra grace periods a session is kept. A record older than the grace period can still join an open session,
+ * and merge it with one that has ended.
+ */
 const KEPT_LATE = 3
 
 /** Marks a timer that was set with `onChange`. If `emit` has changed since, its sessions still need their final results. */
@@ -33,7 +39,7 @@ export class SessionOperator {
   private readonly keptMs: number
   private readonly sessions: Store<unknown, readonly Session[]>
   private readonly timers: Timers
-  /** For state that is retained until no record can belong to it any more. */
+  /** The timers that delete a session once no record can belong to it any more. */
   private readonly past: Timers
   private readonly emit: (row: Row) => void
   private readonly late: (row: Row) => void
@@ -65,7 +71,7 @@ export class SessionOperator {
     if (end + this.gapMs < this.context.watermark()) return forwardLate(this.context, this.late, row)
     const session = { start, end, states: this.states(merged, row.value) }
     const next = [...all.filter((other) => !merged.includes(other)), session].sort((a, b) => a.start - b.start)
-    // A session that grows keeps its timer, which sets the next one.
+    // Only a new session needs a timer. A session that grows keeps its timer, which reschedules itself.
     if (merged.length === 0) this.timers.set(end + this.keptMs + 1, key)
     this.sessions.set(key, next, Math.max(time, timestamp))
     if (this.step.emit === 'onChange') this.emitChange(row, session, merged)
@@ -102,7 +108,8 @@ export class SessionOperator {
         this.sessions.set(key, next, latestEnd(all))
       } catch (error) {
         if (!(error instanceof RefusedError)) throw error
-        // The state is too large to add the marks. Sessions that stayed open would keep it full for ever.
+        // The state is too large to mark these sessions as closed, so drop them. Left open, they would keep the state
+        // full forever.
         const others = all.filter((session) => !over.includes(session))
         this.sessions.set(key, others, latestEnd(all))
       }
@@ -117,7 +124,7 @@ export class SessionOperator {
       }
   }
 
-  /** The watermark has reached this time, so no further record belongs to the sessions that have ended. */
+  /** Deletes the sessions that can receive no more records now that the watermark has reached `time`. */
   private forget(time: number, key: unknown): void {
     const all = this.sessions.get(key) ?? []
     const isFinal = this.step.emit === 'onClose'
@@ -138,7 +145,7 @@ export class SessionOperator {
     return end + this.keptMs < time
   }
 
-  /** For the first of these sessions that ends. */
+  /** Sets a timer for the session that ends first. */
   private setTimer(timers: Timers, sessions: readonly Session[], key: unknown): void {
     if (sessions.length > 0) timers.set(Math.min(...sessions.map(({ end }) => end)) + this.keptMs + 1, key)
   }

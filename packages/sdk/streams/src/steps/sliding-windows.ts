@@ -14,7 +14,10 @@ export interface Instant {
 /** The records of a key that are in open windows. */
 export interface Slide {
   readonly instants: readonly Instant[]
-  /** The end of the last closed window: two records can have a timer for the same window, and records can still arrive after the clock has closed it. */
+  /**
+   * The end of the last closed window. It prevents a second result, since a window can have two timers, and records can
+   * arrive after the clock has closed it.
+   */
   readonly closed: number | null
 }
 
@@ -56,7 +59,8 @@ export class SlidingOperator {
     if (isIncomplete(row, this.context)) return
     const closed = this.context.watermark()
     if (time + this.sizeMs < closed) return forwardLate(this.context, this.late, row)
-    // The record counts only in its open windows. The closed ones have lost their other records.
+    // Close the overdue windows first, so that this record counts only in open ones. The closed windows no longer have
+    // their other records.
     if (time < closed && this.step.emit === 'onClose') {
       this.close(closed - 1, key)
       this.setTimer(closed, key)
@@ -105,7 +109,7 @@ export class SlidingOperator {
   private close(end: number, key: unknown): void {
     const { instants, closed } = this.slides.get(key) ?? EMPTY
     if (closed !== null && end <= closed) return
-    // No later window begins before this one.
+    // Drop the records before this window's start, which no later window can contain.
     const open = instants.filter(({ time }) => time >= end - this.sizeMs)
     this.slides.set(key, { instants: open, closed: end }, end)
     if (this.step.emit === 'onChange') return
@@ -118,7 +122,7 @@ export class SlidingOperator {
       this.emitResult(key, from, states, { timestamp: from + this.sizeMs, headers: NO_HEADERS })
   }
 
-  /** By the watermark, no window that ends at or before `end` can receive another record. */
+  /** Cleans up the windows that end at or before `end`, once the watermark rules out more records for them. */
   private forget(end: number, key: unknown): void {
     if (this.step.emit === 'onChange') this.close(end, key)
     const { instants, closed } = this.slides.get(key) ?? EMPTY
@@ -135,7 +139,7 @@ export class SlidingOperator {
   }
 }
 
-/** Stands for the aggregates of instants that cannot be merged. Only the windows that have all of them fail. */
+/** A placeholder for per-timestamp aggregates whose merge threw. Only the windows that contain all of them fail. */
 class FailedMerge {
   readonly error: unknown
 
@@ -147,8 +151,10 @@ class FailedMerge {
 type Merged = States | FailedMerge
 
 /**
- * The aggregates of windows with these starts, which are in order; empty windows are left out. Each instant is merged twice at most, however many windows it is
- * in: `back` has the aggregates from an instant to the end of a block, and `front` that of the instants after the block.
+ * Yields the aggregate of each non-empty window, given the window starts in order.
+ *
+ * Each instant is merged at most twice, however many windows contain it. `back` holds the aggregates from each instant
+ * to the end of a block, and `front` the aggregate of the instants after that block.
  */
 function* windowStates(
   instants: readonly Instant[],

@@ -1,7 +1,7 @@
 import type { OperatorFactory } from '../graph/node.ts'
 import { refusePromise, Row, type RecordFunction } from '../row.ts'
 
-/** The result of a condition. A promise would always be truthy. */
+/** Returns the result of a condition. Throws for a promise, which would always be truthy. */
 export function isTrue(answer: boolean): boolean {
   refusePromise(answer, 'the result of the condition')
   return answer
@@ -70,7 +70,7 @@ export function branch<K, V>(conditions: Readonly<Record<string, RecordFunction<
   }
 }
 
-/** Several inputs, one output. */
+/** Forwards the rows of all inputs to one output. */
 export function merge(): OperatorFactory {
   return (context) => context.output()
 }

@@ -5,7 +5,7 @@ import { closingTimers } from './closing-timers.ts'
 
 export type JoinKind = 'inner' | 'left' | 'outer'
 
-/** What all joins have. */
+/** The settings common to all joins. */
 export interface Join {
   readonly kind: JoinKind
   readonly merge: (left: unknown, right: unknown) => unknown
@@ -15,15 +15,15 @@ export interface StreamJoin extends Join {
   /** The stores of the left and the right side. */
   readonly stores: readonly [string, string]
   readonly timers: string
-  /** How long the record of the right side may be before that of the left one, and after it. */
+  /** The join window: how much earlier or later than the left record the right record may be. */
   readonly beforeMs: number
   readonly afterMs: number
 }
 
-/** Marks of a stored record. */
+/** The match status of a stored record, kept in its `mark`. */
 const WAITING = 0
 const DONE = 1
-/** The clock has emitted it as unmatched, so it can no longer match. */
+/** The record was emitted as unmatched when the clock closed its window, so it can no longer match. */
 const ALONE = 2
 
 type SideName = 'left' | 'right'
@@ -75,7 +75,7 @@ export class StreamJoinOperator {
     const side = input === 0 ? 'left' : 'right'
     const { key, value, timestamp: time } = row
     const { records, beforeMs, afterMs, isOuter, emitMatch } = this.sides[side]
-    // Nothing equals a missing key, so the record has no match.
+    // A record without a key never has a match.
     if (key === null && value !== null && isOuter) return this.emitPair(row, side, null)
     if (isIncomplete(row, this.context)) return
     const isLate = time + afterMs < this.context.watermark()
@@ -92,7 +92,7 @@ export class StreamJoinOperator {
 
   private visitMatches(row: Row, side: SideName, from: number, to: number): Item<unknown>[] {
     const other = this.sides[side === 'left' ? 'right' : 'left']
-    // An older record is treated as expired, though its list may still exist: it was emitted as unmatched.
+    // Skip older records even if their list still exists, because they were already emitted as unmatched.
     const oldest = Math.max(from, this.context.watermark() - other.afterMs)
     const matches: Item<unknown>[] = []
     const visit = (item: Item<unknown>): Item<unknown> | void => {

@@ -5,8 +5,8 @@ import type { StepContext } from '../task/step-context.ts'
 import type { Store, StoreSpec } from '../task/store.ts'
 
 /**
- * A left key, as bytes in Base64, and the partition of its row. These bytes need not be those of the topic, which may
- * have chosen another partition. Earlier releases leave the partition out, in messages and in the state.
+ * A left key in Base64, and the partition of its row. The partition cannot be derived from these bytes, because the
+ * topic may encode the key differently. Earlier releases omit it, in messages and in the state.
  */
 export interface Subscriber {
   readonly from: string
@@ -22,12 +22,12 @@ interface Link {
   readonly partition?: number | undefined
 }
 
-/** A change of a right key that has reached its subscribers up to `last`. */
+/** A notification in progress: the subscribers up to `last` have been sent the change of a right key. */
 interface FanOut {
   readonly to: string
   last: string
   readonly timestamp: number
-  /** This is missing after a restart. */
+  /** Sends the change to a subscriber. It is not stored, so it is missing after a restart. */
   send?: Send
 }
 
@@ -39,15 +39,15 @@ interface Backlog {
 
 export type Send = (subscriber: Subscriber) => void
 
-/** No key is written like this in Base64. */
+/** A reserved key, which cannot collide with a real one because `#` is not valid Base64. */
 const NO_KEY = '#'
 const BACKLOG: LinkKey = [NO_KEY, 'backlog']
 const PARTIAL: LinkKey = [NO_KEY, 'partial']
 const UNLINKED: Link = { previous: NO_KEY, next: '' }
 
 /**
- * Without transactions it is written before the right table. A deletion that the table already has is not emitted again
- * when its record is replayed, so its paused fan-out must be stored by then.
+ * The store of `Subscribers`. Without transactions it is written before the right table. Once the table has a deletion,
+ * replaying that record emits nothing, so the deletion's unfinished fan-out must already be stored.
  */
 export function subscriberStore(name: string): StoreSpec<LinkKey, Link> {
   const partialMark = { key: PARTIAL, value: UNLINKED }
@@ -123,7 +123,7 @@ export class Subscribers {
   /** Notifies subscribers until it has to pause or finds a broken link. Returns whether it has reached the end. */
   private walk(fanOut: FanOut): boolean {
     const { to, timestamp } = fanOut
-    // A worker of an earlier release may have owned the task, and removed that subscriber.
+    // Start over if the last notified subscriber is gone. A worker of an earlier release may have removed it.
     if (this.links.get([to, fanOut.last]) === undefined) fanOut.last = ''
     for (let from = this.links.get([to, fanOut.last])?.next ?? ''; from !== '';) {
       const link = this.links.get([to, from])

@@ -9,13 +9,16 @@ export interface TableFilter {
   readonly store: string
   /** Returns the value, or null to leave it out. */
   readonly select: TableFunction
-  /** Identifies the filter in its store. Filters have no names, so another one can inherit that store. */
+  /**
+   * Identifies the filter within its store. Filters have no names, so a different filter may inherit the store in a new
+   * version.
+   */
   readonly id: string
 }
 
 /**
- * Filters a table, and stores the keys that it has left out. It omits a tombstone only for these. Any other key may
- * have passed an earlier version of the filter, or with other headers.
+ * Filters a table, and stores the keys that it has filtered out. Tombstones are suppressed only for those keys, because
+ * any other key may have passed before, with an older filter or with different headers.
  */
 export class TableFilterOperator {
   private readonly context: StepContext
@@ -49,12 +52,14 @@ export class TableFilterOperator {
   }
 
   private wasEmitted(row: Row, { wasLeftOut }: { readonly wasLeftOut: boolean }): boolean | undefined {
-    // A downstream step may have looked the old value up, with today's filter.
+    // Even if the old value was filtered out, a downstream lookup may have seen it through the current filter.
     if (wasLeftOut) return this.passes(row.key, row.old, row.oldTimestamp) === true
     return this.context.adopting.has(this.filter.store) ? undefined : row.hadValue
   }
 
-  /** Returns undefined without a value, and if the filter fails or needs headers. */
+  /**
+   * Returns whether a value passes the filter, or undefined if it is null, or if the filter throws or needs headers.
+   */
   private passes(key: unknown, value: unknown, timestamp: number): boolean | undefined {
     if (value === null) return undefined
     const lookups = { hasFailed: false, needsHeaders: false }
@@ -62,7 +67,7 @@ export class TableFilterOperator {
     return lookups.needsHeaders || selected.error !== undefined ? undefined : selected.value !== null
   }
 
-  /** Records the keys that an earlier release has left out. */
+  /** Records the keys that an earlier release filtered out. */
   private *adopt(): Job {
     const { table, store, id } = this.filter
     if (!this.context.adopting.has(store)) return

@@ -5,8 +5,10 @@ import type { StoreEntry } from '../task/store.ts'
 import { expiresAt, type Expiry, expiringStore, type OnExpired } from './expiry.ts'
 
 /**
- * Looks up the current value of a key in a table, or with `since` the value before the changes that are being propagated. A derived table has no
- * state of its own: it computes the value. With `at`, it omits what has expired by that event time: in a backlog, the table's watermark can be far behind.
+ * Looks up the current value of a key in a table. A derived table has no state of its own, and computes the value.
+ *
+ * With `since`, it returns the value from before the changes being propagated. With `at`, it omits values that have
+ * expired by that event time, since the table's watermark can lag far behind in a backlog.
  */
 export type Lookup<K, V> = (key: K, since?: number, at?: number) => StoreEntry<V>
 
@@ -16,7 +18,7 @@ export type TableReader<K, V> = (context: StepContext) => Lookup<K, V>
 /** How a step reads a table. */
 export interface ReadableTable {
   readonly read: TableReader<unknown, unknown>
-  /** The stores from which its values are computed. */
+  /** The stores from which the table's values are computed. */
   readonly reads: readonly string[]
 }
 
@@ -31,17 +33,17 @@ interface Computed extends Partial<Pick<Row, 'timestamp' | 'oldTimestamp'>> {
   readonly row: Row
   readonly compute: () => unknown
   readonly computeOld: () => unknown
-  /** Returns whether the step has emitted a value for the key, or undefined to judge that by `computeOld`. */
+  /** Returns whether the step has emitted a value for the key, or undefined if `computeOld` should decide. */
   readonly wasEmitted?: () => boolean | undefined
 }
 
-/** The results of a user function for both values of a change. */
+/** Applies a user function to the old and new value of a change, and emits the result. */
 export function emitComputed(emit: (row: Row) => void, computed: Computed): void {
   const { row, timestamp = row.timestamp, oldTimestamp = row.oldTimestamp, compute, computeOld } = computed
   const { value, error } = orNothing(compute)
   const isLost = row.isLost || error !== undefined
   const source = { timestamp, headers: row.headers, isLost, value: row.value, bytes: row.bytes }
-  // If the old value has failed, it is unknown what the downstream steps have.
+  // If the function fails for the old value, assume that downstream steps may have a value.
   const hadValue = (): boolean => {
     const known = computed.wasEmitted?.()
     if (known !== undefined) return known
@@ -54,8 +56,8 @@ export function emitComputed(emit: (row: Row) => void, computed: Computed): void
 }
 
 /**
- * A value for which a user function fails is treated as missing, or its previous result would remain for ever: the downstream steps lose the old value, and
- * then the record fails.
+ * Calls a user function, and returns null with the error if it throws. Callers treat the value as missing and retract
+ * the old result before they fail the record. Otherwise that result would remain forever.
  */
 export function orNothing<T>(compute: () => T): {
   readonly value: T | null
@@ -124,7 +126,10 @@ export function mapTable(change: TableFunction): OperatorFactory {
   }
 }
 
-/** A record from the state, as a function of a table gets it. It notes if the function needs its headers. */
+/**
+ * A record rebuilt from the state, for a table's user function. Headers are not stored, so it notes any attempt to read
+ * them.
+ */
 export class StoredRecord<K, V> implements StreamRecord<K, V> {
   readonly key: K
   readonly value: V
@@ -166,7 +171,10 @@ export function readMapped<K, V, R>(
   }
 }
 
-/** Converts changes to records: without the old value, a later step adds each value instead of replacing the one before. */
+/**
+ * Converts table changes to stream records by dropping the old value, so that later steps add each value instead of
+ * replacing the previous one.
+ */
 export function changes(): OperatorFactory {
   return (context) => {
     const emit = context.output()

@@ -2,7 +2,7 @@ import { DAY_MS, LocalDays } from './local-days.ts'
 
 /** Where tumbling and hopping windows begin and end. */
 export interface WindowBounds {
-  /** The start of the last window that a time is in. */
+  /** Returns the start of the latest window that contains `time`. */
   lastStart(time: number): number
   /** The start of the window before the one that begins at `start`. */
   startBefore(start: number): number
@@ -23,7 +23,7 @@ export function evenWindows(sizeMs: number, everyMs: number, alignMs: number): W
   }
 }
 
-/** The same for windows of whole days in a time zone, whose lengths differ. */
+/** Windows of whole days in a time zone. Their length varies with daylight saving time. */
 export class DayWindows implements WindowBounds {
   private readonly days: LocalDays
   private readonly size: number
@@ -58,7 +58,7 @@ export class DayWindows implements WindowBounds {
     return this.days.start(this.firstDay(this.days.of(end - 1) + this.every - this.size))
   }
 
-  /** The first day of the last window that a day is in. */
+  /** Returns the first day of the latest window that contains `day`. */
   private firstDay(day: number): number {
     return this.first + Math.floor((day - this.first) / this.every) * this.every
   }

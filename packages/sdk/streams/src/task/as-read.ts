@@ -5,7 +5,7 @@ import { SmallJson } from '../json/small-json.ts'
 /** The format for raw keys or values. */
 export const bytes: PlainFormat<Uint8Array> = { encode: (value) => value, decode: (value) => value }
 
-/** `json()` returns the same object each time, by which values that are JSON are recognised. */
+/** `json()` always returns the same object, so the JSON format can be recognized by identity. */
 export const JSON_FORMAT: PlainFormat<unknown> = json()
 
 export function isJson(format: Format<unknown>): boolean {
@@ -13,8 +13,9 @@ export function isJson(format: Format<unknown>): boolean {
 }
 
 /**
- * Encodes a value. If it still equals `read`, those bytes are returned: JSON can have numbers that JavaScript rounds, such as 64-bit IDs, and an application
- * that only forwards a value must not change them. A function may have mutated the value, so the encodings of both are compared.
+ * Encodes a value, reusing the original bytes (`read`) if the value is unchanged. This preserves JSON numbers that
+ * JavaScript would round, such as 64-bit IDs. The encodings are compared, because a user function may have mutated the
+ * value in place.
  */
 export function encodeAsRead(
   value: unknown,

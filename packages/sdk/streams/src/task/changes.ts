@@ -19,7 +19,7 @@ export class Changes {
     this.keyId = keyId
   }
 
-  /** A new object for each record or timer. */
+  /** The changes so far. Each record or timer has its own array, so callers can compare it by identity. */
   get all(): readonly Change[] {
     return this.depth === 0 ? [] : this.changes
   }
@@ -35,7 +35,10 @@ export class Changes {
     }
   }
 
-  /** What a store had for a key before the changes from this index on; undefined if they do not concern it. */
+  /**
+   * Returns a key's value from before the changes at index `since` and later, or undefined if they do not affect the
+   * key.
+   */
   before(store: string, { key, since }: { readonly key: unknown; readonly since: number }): Change | undefined {
     if (this.depth === 0) return undefined
     const id = this.keyId(key)

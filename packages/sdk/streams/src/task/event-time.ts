@@ -4,45 +4,60 @@ import { assert } from '@millrace/base'
 import type { RecordHeader } from '@millrace/client'
 
 const DAY_MS = 86_400_000
-/** How long an idle input may hold back the others for a pending result, beyond its known delay. A timer can be a month away. */
+/**
+ * How long, beyond its known delay, an idle input with a pending result may hold back other inputs. The limit is needed
+ * because a timer can be a month away.
+ */
 const MAX_HOLD_MS = 2 * 3_600_000
-/** Within this time, a task restarts and knows the upstream tasks of added partitions. */
+/** The time that a task needs to restart and discover the upstream tasks of added partitions. */
 const DISCOVERY_MS = 60_000
 
 /** A reading of the clock. */
 export interface Clock {
-  /** For durations. It is monotonic, so that a correction of the system clock closes no window. */
+  /** The time for measuring durations. It is monotonic, so that a system clock correction cannot close windows. */
   readonly now: number
-  /** For comparisons with event times. It is ahead of `now` after such a correction, or after the machine was suspended. */
+  /** The time for comparisons with event times. It can be ahead of `now` after a clock correction or a suspend. */
   readonly realTime: number
 }
 
-/** A time that is more than a day ahead comes from a wrong clock. It advances no watermark, expires no state and waits for no timer. */
+/**
+ * Whether a timestamp is at most a day in the future. Later ones are assumed to come from a wrong clock, and do not
+ * advance watermarks, expire state or wait for timers.
+ */
 export function isPlausible(time: number, realTime: number): boolean {
   return time <= realTime + DAY_MS
 }
 
-/** A stored watermark. One that is implausible was written by a worker with a wrong clock, and would make every record late. */
+/**
+ * Restores a stored watermark. An implausible one is discarded, because it came from a wrong clock and would make every
+ * record late.
+ */
 export function restoredTime(time: number | null | undefined, now: number): number {
   return typeof time === 'number' && isPlausible(time, now) ? time : -Infinity
 }
 
 /** What a partition or a step reports downstream. */
 export interface Watermark {
-  /** Only records advance it. */
+  /** The event time reached so far. Only records advance it. */
   readonly time: number
   readonly isIdle: boolean
-  /** While it is idle: the clock, less the lag of the records. It fires timers, but makes no record late. */
+  /**
+   * The estimated event time of an idle input: the clock minus the lag of its records. It fires timers, but does not
+   * make records late.
+   */
   readonly clock: number
   /** The earliest event time of a result that an upstream timer will emit, or Infinity. */
   readonly next: number
   /** How long the upstream steps delay their results. */
   readonly delayMs: number
-  /** The event time that it is about to reach, with its next record or by the clock. */
+  /** The event time that the input is about to reach, with its next record or by the clock. */
   readonly upcoming?: number
 }
 
-/** The minimum over the active inputs. An idle input holds back the others only at its next result, which would otherwise be late. */
+/**
+ * Returns the minimum watermark of the active inputs. An idle input limits it only to the time of its next pending
+ * result, which would otherwise be late.
+ */
 function minimum(inputs: Iterable<Watermark>): Watermark {
   let active = Infinity
   let idle = Infinity
@@ -67,7 +82,7 @@ function minimum(inputs: Iterable<Watermark>): Watermark {
 
 /** A `Watermark` on its way through a repartition topic. `time` is null before the first record, and in a marker that opens a commit. */
 export interface Marker {
-  /** The ID of the task. */
+  /** The ID of the sending task. */
   readonly from: string
   readonly time: number | null
   readonly isIdle: boolean
@@ -78,7 +93,7 @@ export interface Marker {
 
 const MARKER = 'millrace-time'
 
-/** The header of a record that is a marker: it has neither key nor value. */
+/** Encodes a marker as headers. A marker record has no key or value. */
 export function markerHeaders(marker: Marker): readonly RecordHeader[] {
   return [{ key: MARKER, value: Buffer.from(JSON.stringify(marker)) }]
 }
@@ -92,7 +107,7 @@ export function readMarker(headers: readonly RecordHeader[]): Marker | null {
 /** A watermark in the metadata of an offset. `idleFrom` is the watermark plus its lag, or null for an upstream task that is active. */
 type ChannelTime = readonly [time: number | null, idleFrom: number | null, next?: number]
 
-/** By upstream task. The empty name stands for the partition itself. */
+/** The watermark of each upstream task. The empty key holds the watermark of the partition itself. */
 export type ChannelTimes = Readonly<Record<string, ChannelTime>>
 
 export function finite(time: number): number | null {
@@ -114,12 +129,12 @@ export class InputWatermark implements Watermark {
   upcoming = -Infinity
   readonly next = Infinity
   readonly delayMs = 0
-  /** When it becomes idle, unless a record arrives. */
+  /** When the partition becomes idle, unless a record arrives first. */
   idleAt: number
   private readonly idleMs: number
   /** How far the watermark was behind the clock when the last record arrived. */
   private lagMs: number
-  /** The lag before the start. Null once the records that existed then have been read. */
+  /** The lag from before the task started, or null once the startup backlog has been read. */
   private backlogLagMs: number | null
 
   constructor({ idleMs, now, times }: PartitionOptions) {
@@ -136,7 +151,8 @@ export class InputWatermark implements Watermark {
     if (eventTime > this.time) this.time = eventTime
     this.idleAt = now + this.idleMs
     this.lagMs = now - this.time
-    // The time that a recent record has waited for the task to start is not lag: windows that ended meanwhile close without further delay.
+    // Do not count the time that a recent record waited for the task to start as lag, so that windows that ended
+    // meanwhile close without further delay.
     if (this.backlogLagMs !== null && this.lagMs < DAY_MS)
       this.lagMs = Math.min(this.lagMs, Math.max(this.backlogLagMs, writtenAt - this.time))
   }
@@ -161,16 +177,22 @@ export class InputWatermark implements Watermark {
 interface Writer {
   readonly task: string
   readonly time: number
-  /** When its `clock` equals `time`. Null while it is active: only the task itself knows what it still has to read. */
+  /**
+   * The moment at which the idle task's `clock` equals its `time`. It is null while the task is active, since only that
+   * task knows what it still has to read.
+   */
   readonly idleFrom: number | null
   readonly next: number
-  /** Whether this is known only from before the start. */
+  /** Whether this entry comes from the last commit, and no marker has confirmed it since. */
   readonly isRestored: boolean
-  /** When it stops holding back the watermark. Infinity for a task of this version. */
+  /** When this writer stops holding back the watermark. It is Infinity for tasks of the current version. */
   readonly expiresAt: number
 }
 
-/** Identifies a task among the writers of a topic. The number of its sub-topology, which comes first, can change in a new version. */
+/**
+ * Identifies a writer by its partition. The sub-topology number in a task ID is ignored, because it can change between
+ * versions.
+ */
 function writerId(task: string): string {
   return task.slice(task.lastIndexOf('_') + 1)
 }
@@ -183,7 +205,10 @@ export class RepartitionWatermark implements Watermark {
   upcoming = -Infinity
   next = Infinity
   readonly delayMs: number
-  /** A task that was idle before the start may have records by now. It counts as active until this time, `idleMs` after the backlog was read. */
+  /**
+   * Upstream tasks that were idle before this task started may have records by now, so they count as active until this
+   * time: `idleMs` after the backlog was read.
+   */
   idleAt = Infinity
   private awaitsWriters = true
   private awaitsMarker = false
@@ -195,7 +220,8 @@ export class RepartitionWatermark implements Watermark {
     this.delayMs = delayMs
     this.time = restoredTime(times['']?.[0], now)
     const stored = new Map(Object.entries(times).map(([task, time]) => [writerId(task), time]))
-    // A task reports only once that it is idle, and there may have been too many tasks to store.
+    // If a watermark was committed, assume that tasks missing from that commit are idle. There may have been too many
+    // to store, and an idle task does not report again.
     const unknown: ChannelTime = [null, stored.has('') ? now : null]
     for (const task of tasks) {
       const [time, idleFrom, next = Infinity] = stored.get(writerId(task)) ?? unknown
@@ -204,18 +230,24 @@ export class RepartitionWatermark implements Watermark {
     }
   }
 
-  /** A commit can arrive in parts, and only the marker at its end says whether the writer is still idle. */
+  /**
+   * Notes that a record has arrived. A commit can arrive in parts, and only its final marker says whether the writer is
+   * still idle.
+   */
   record(): void {
     this.awaitsMarker = true
     this.isIdle = false
     this.clock = -Infinity
   }
 
-  /** An unknown task joins with its first marker, but expires: it belongs to an added partition, or to an earlier version and never reports again. */
+  /**
+   * Applies a marker. An unknown task is added as a writer, but with an expiry: it may belong to a new partition, or to
+   * an older version that will never report again.
+   */
   marker({ from: task, time: reported, isIdle, next = Infinity, aheadMs = 0 }: Marker, now: number): void {
     const last = this.writers.get(writerId(task))
     const time = Math.max(reported ?? -Infinity, last?.time ?? -Infinity)
-    // A version with a longer delay reports less than the one before.
+    // The reported time can go backwards if a new version delays its results longer, so compensate for the difference.
     const idleFrom = isIdle ? now - aheadMs + (reported === null ? 0 : time - reported) : null
     const expiresAt = last?.expiresAt === Infinity ? Infinity : now + this.idleMs + DISCOVERY_MS
     this.writers.set(writerId(task), { task, time, idleFrom, next, isRestored: false, expiresAt })
@@ -253,7 +285,7 @@ export class RepartitionWatermark implements Watermark {
 export interface StepTiming {
   /** The grace period. */
   readonly lateMs: number
-  /** How long after its inputs have passed their event time the step may emit results. */
+  /** How far, in event time, the step's results may lag behind its inputs. */
   readonly delayMs: number
   /** The event time beyond which the clock fires no timer for now. */
   readonly clockLimit?: (() => number) | undefined
@@ -269,10 +301,10 @@ export class StepWatermark implements Watermark {
   private readonly inputs: readonly Watermark[]
   private readonly timing: StepTiming
   private input: Watermark
-  /** It stays where it is when an idle input returns with older records. */
+  /** The highest input watermark so far. It does not go back when an idle input resumes with older records. */
   private highestInput: number
   private closedTime = -Infinity
-  /** For each row in an asynchronous call, the oldest first: what the inputs had reached when it arrived. */
+  /** The input watermark at the arrival of each row that is in an asynchronous call, oldest first. */
   private readonly holds = new Set<{ readonly time: number }>()
 
   /** `reached` is the `snapshot` of the last commit. */
@@ -285,7 +317,10 @@ export class StepWatermark implements Watermark {
     this.delayMs = this.input.delayMs + timing.delayMs
   }
 
-  /** What the inputs have reached if no upstream timer is due, also before the first `advance`. */
+  /**
+   * The event time that the inputs have reached, assuming that no upstream timer is due. It is valid even before the
+   * first `advance`.
+   */
   get reached(): number {
     const times = this.inputs.map((input) =>
       input instanceof StepWatermark ? input.reached - input.timing.delayMs : input.time,
@@ -293,7 +328,7 @@ export class StepWatermark implements Watermark {
     return Math.max(this.highestInput, Math.min(...times))
   }
 
-  /** What all inputs are about to reach. */
+  /** The event time that all inputs are about to reach. */
   get upcomingInput(): number {
     return Math.min(...this.inputs.map(({ time, clock, upcoming = time }) => Math.max(time, clock, upcoming)))
   }
@@ -317,9 +352,9 @@ export class StepWatermark implements Watermark {
     if (time > this.closedTime) this.closedTime = time
   }
 
-  /** Takes over what the inputs report. The step then fires its timers, and calls `publish`. */
+  /** Reads the current input watermarks. The step then fires its timers and calls `publish`. */
   advance({ realTime }: Clock): void {
-    // This runs for every record, and most steps have one input.
+    // Fast path for a single input, because this runs for every record.
     const only = this.inputs.length === 1 ? this.inputs[0] : undefined
     this.input = only?.isIdle === false ? only : minimum(this.inputs)
     const limit = this.input.isIdle ? this.timing.clockLimit?.() : undefined
@@ -344,7 +379,10 @@ export class StepWatermark implements Watermark {
     this.next = Math.min(input.next, nextTimer + lateMs) - delayMs
   }
 
-  /** Holds the output until the returned function is called, so that no result of the current row is late. */
+  /**
+   * Holds back the output watermark until the returned function is called, so that the current row's results are not
+   * late.
+   */
   hold(): () => void {
     const hold = { time: this.highestInput }
     this.holds.add(hold)
@@ -357,7 +395,7 @@ export class StepWatermark implements Watermark {
     return clock === next - 1 ? Infinity : timer + this.timing.lateMs - clock
   }
 
-  /** `reached`, or null if it follows from the partitions. */
+  /** Returns the `reached` time to commit, or null if it can be derived from the partitions' watermarks. */
   snapshot(): number | null {
     const isAhead = this.inputs.some(
       (input) => input.time < this.highestInput || (input instanceof StepWatermark && input.snapshot() !== null),

@@ -6,16 +6,18 @@ import type { EmitEach } from './step-context.ts'
 import type { StepErrors } from './step-error.ts'
 import type { TaskOptions } from './task-options.ts'
 
-/** A fan-out can pause after this many items. Shorter ones pay nothing for that. */
+/** A fan-out can pause after this many items. Smaller fan-outs skip the overhead of pausing. */
 const ITEMS_PER_STEP = 16
 
 /** These steps emit at most one row for each that they receive, and do nothing afterwards. */
 const ONE_TO_ONE: ReadonlySet<string> = new Set(['map', 'filter', 'peek', 'branch', 'keyBy', 'merge', 'lookup'])
 
 /**
- * Lets a record with many results take several turns, so that it does not outlast the worker's session. Its results
- * still belong to one commit. A step pauses only if nothing else is left to do for the record, which would otherwise
- * overtake the remaining results.
+ * Spreads the results of one record over several turns, so that a large fan-out cannot make the worker's session time
+ * out. The results still belong to one commit.
+ *
+ * A step may pause only if it is the last to handle the record. Otherwise the remaining work would overtake its
+ * results.
  */
 export class FanOut {
   private readonly errors: StepErrors
@@ -27,7 +29,7 @@ export class FanOut {
     this.options = options
   }
 
-  /** While it is paused, the host calls nothing but `resume`, and no watermark of a step moves. */
+  /** While a fan-out is paused, the host calls only `resume`, and step watermarks do not move. */
   get isPaused(): boolean {
     return this.paused !== null
   }
@@ -41,7 +43,8 @@ export class FanOut {
   createEmitter(step: StepNode): EmitEach {
     const mayPause = comesLast(step, this.options.subTopology)
     return (row, items, emit) => {
-      // During a pause other tasks call the same function, which may reuse its array or the state of an iterator.
+      // Pause only for arrays, and copy them. Other tasks call the same user function meanwhile, and it may reuse its
+      // array or iterator state.
       if (mayPause && Array.isArray(items) && items.length > ITEMS_PER_STEP)
         return this.run(step, row, this.emitInTurns(row, [...items], emit))
       for (const item of items) emit(row, item)

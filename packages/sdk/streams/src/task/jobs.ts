@@ -14,7 +14,7 @@ export class Jobs {
   private readonly urgent: Job[] = []
   private background: Job[] = []
   private readonly starts: (() => Job)[] = []
-  /** The jobs that wait for the database, with a promise that never rejects. */
+  /** The jobs that are waiting for a database read. The promises never reject. */
   private readonly reads = new Map<Job, Promise<void>>()
   private failure: { readonly error: unknown } | null = null
 
@@ -52,7 +52,7 @@ export class Jobs {
     this.urgent.push(job)
   }
 
-  /** Adds a job that takes turns with the records. */
+  /** Adds a job that is interleaved with record processing. */
   addBackground(start: () => Job): void {
     this.starts.push(start)
     this.background.push(start())

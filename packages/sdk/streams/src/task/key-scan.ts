@@ -16,10 +16,10 @@ export interface KeyScanDeps<K> {
   readonly keys: KeyCodec<K>
   readonly context: FormatContext
   readonly pageSize: number
-  /** `each` returns object keys with the field order of this one. */
+  /** A sample key. `each` returns object keys with their fields in the same order. */
   readonly sample?: unknown
   readonly read: (range: ScanRange) => KeyPage | Promise<KeyPage>
-  /** Returns the keys that have a value which the database may lack. */
+  /** Returns the keys whose values may not have been written to the database yet. */
   readonly uncommitted: () => readonly K[]
 }
 
@@ -53,7 +53,7 @@ export class KeyScan<K> {
     }
   }
 
-  /** Returns a page of the committed keys from `from` on and before `to`. */
+  /** Returns a page of the committed keys in the range [from, to). */
   *page(from: K, to: K, { reverse = false } = {}): Job<K[]> {
     const { keys, context, pageSize: limit } = this.deps
     const page = yield* this.read({ gte: keys.encode(from, context), lt: keys.encode(to, context), limit, reverse })

@@ -4,12 +4,15 @@ import { forState } from './state-format.ts'
 
 /** How the keys of a store are encoded, and how they are looked up in memory. Two keys are equal if both `group` and `id` are. */
 export interface KeyCodec<K> {
-  /** The start of a window, for example. It is separate from `id`, because V8 hashes a known string much faster than a new one. */
+  /**
+   * The first level of the in-memory lookup, such as a window start. It is not concatenated with `id`, because V8
+   * hashes an existing string much faster than a new one.
+   */
   group(key: K): string | number
   id(key: K): string | number
   encode(key: K, context: FormatContext): Uint8Array
   decode(bytes: Uint8Array, context: FormatContext): K
-  /** The codec for which object keys are equal regardless of field order. */
+  /** Returns a variant of this codec that ignores the field order of object keys. */
   sorted(): KeyCodec<K>
 }
 
@@ -19,7 +22,10 @@ export interface WindowKey<K = unknown> {
   readonly start: number
 }
 
-/** One of several entries of a window key. It has a 32-bit integer at its end, as the keys in Kafka Streams' window stores. */
+/**
+ * The key of one of several entries for a window. The part number is appended as a 32-bit integer, as in Kafka Streams'
+ * window stores.
+ */
 export interface PartKey<K = unknown> extends WindowKey<K> {
   readonly part: number
 }
@@ -71,7 +77,10 @@ export function keyText(key: unknown): string {
   return JSON.stringify(key, (_, part: unknown) => (typeof part === 'bigint' ? `${part}n` : part))
 }
 
-/** The same key with the fields of its objects sorted by name. Class instances are unchanged, because their format may need their methods. */
+/**
+ * Returns the key with all object fields sorted by name. Class instances are left unchanged, because their format may
+ * need their methods.
+ */
 export function withSortedFields<K>(key: K): K {
   if (typeof key !== 'object' || key === null) return key
   if (Array.isArray(key)) return key.map(withSortedFields) as K
@@ -88,7 +97,7 @@ export function withFieldOrder<K>(key: K, sample: unknown): K {
   return Object.fromEntries(fields.map(([name, part]) => [name, withFieldOrder(part, Reflect.get(sample, name))])) as K
 }
 
-/** Writes equal keys as equal bytes. */
+/** Wraps a format so that keys that differ only in field order have the same bytes. */
 export function sortedFormat<K>(format: Format<K>): Format<K> {
   return {
     encode: (key, context) => format.encode(withSortedFields(key), context),
@@ -96,7 +105,7 @@ export function sortedFormat<K>(format: Format<K>): Format<K> {
   }
 }
 
-/** Bytes as the key of a map. */
+/** Converts bytes to a string for use as a map key. */
 export function latin1(bytes: Uint8Array): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('latin1')
 }
@@ -113,7 +122,7 @@ function toKeyId<K>(key: K, format: Format<K>): string | number {
 function withNumbers(key: Uint8Array, start: number, part?: number): Uint8Array {
   const bytes = Buffer.allocUnsafe(key.length + (part === undefined ? 8 : 12))
   bytes.set(key)
-  // Two halves are faster than a bigint.
+  // Writing two 32-bit halves is faster than using a bigint.
   bytes.writeInt32BE(Math.floor(start / HALF), key.length)
   bytes.writeUInt32BE(start >>> 0, key.length + 4)
   if (part !== undefined) bytes.writeInt32BE(part, key.length + 8)

@@ -5,7 +5,7 @@ import { forState } from './state-format.ts'
 import type { Store, StoreSpec } from './store.ts'
 import { RefusedError } from './topic-limits.ts'
 
-/** An item of a list. `mark` is for the step; 0 at first. */
+/** An item of a list. The step can keep its own status in `mark`, which starts at 0. */
 export interface Item<T> {
   readonly time: number
   readonly value: T
@@ -18,10 +18,13 @@ export interface Chunk<T> {
   readonly last: number
 }
 
-/** A longer list continues in another part, so that records of the changelog stay small and adding an item does not write the whole list. */
+/**
+ * Lists are split into parts of this size, so that changelog records stay small and adding an item does not rewrite the
+ * whole list.
+ */
 const ITEMS_PER_CHUNK = 64
 
-/** Lists of items with a time. Each list has a key and a start. */
+/** Stored lists of timestamped items. Each list is identified by a key and a start time. */
 export class Lists<K, T> {
   private readonly store: Store<PartKey<K>, Chunk<T>>
 
@@ -29,7 +32,7 @@ export class Lists<K, T> {
     this.store = store
   }
 
-  /** Returns whether it is the first item of its list. */
+  /** Appends an item, and returns whether it is the first in its list. */
   add(key: K, start: number, item: Item<T>): boolean {
     const head = this.store.get({ key, start, part: 0 })
     const { last = 0 } = head ?? {}
@@ -40,7 +43,7 @@ export class Lists<K, T> {
         this.store.set({ key, start, part: last }, { items: [...items, item], last }, item.time)
         return head === undefined
       } catch (error) {
-        // Large items fill a part earlier.
+        // Large items can reach the size limit before the part is full. Start a new part in that case.
         if (items.length === 0 || !(error instanceof RefusedError)) throw error
       }
     this.store.set({ key, start, part: last + 1 }, { items: [item], last: last + 1 }, item.time)
@@ -48,7 +51,7 @@ export class Lists<K, T> {
     return false
   }
 
-  /** Removes items, but only from a list that has one part: a longer one would take too much time. */
+  /** Removes matching items. Lists with more than one part are left alone, because searching them would be too slow. */
   remove(key: K, start: number, isGone: (item: Item<T>) => boolean): void {
     const at = { key, start, part: 0 }
     const { value: head, timestamp } = this.store.entry(at)
@@ -93,7 +96,7 @@ export function listStore<K, T>(name: string, key: Format<K>, value: Format<T>):
 /** Bytes before the value of an item: its time (float64), its mark (uint8) and the length of the value (int32), which is -1 for null. */
 const ITEM_HEADER = 13
 
-/** The number of the last part (int32), then the items. */
+/** Encodes a part as the number of the list's last part (int32), followed by the items. */
 export function chunkFormat<T>(given: Format<T>): Format<Chunk<T>> {
   const format = SmallJson.for(forState(given))
   return {

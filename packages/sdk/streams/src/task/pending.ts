@@ -3,16 +3,18 @@ import type { TaskHost } from './task-options.ts'
 /** With this many rows in asynchronous steps, the task applies backpressure. */
 const MAX_ROWS = 1_000
 
-/** How long commits wait for a call without a timeout. It is far beyond what a slow call takes. */
+/**
+ * How long commits wait for a call that has no timeout of its own. This is far longer than any slow call should take.
+ */
 const MAX_WAIT_MS = 3_600_000
 
 /** The rows of one task that are in asynchronous steps. */
 export class Pending {
   count = 0
   private readonly host: Pick<TaskHost, 'isTurnOver' | 'answered'>
-  /** These functions emit the results that wait for a turn, the oldest first. */
+  /** Callbacks that emit the results deferred to a later turn, oldest first. */
   private readonly results: (() => void)[] = []
-  /** At most one for each running call and each partial batch. */
+  /** The pending timeouts: at most one per running call and per partial batch. */
   private readonly timeouts = new Set<{ readonly time: number; readonly run: () => void }>()
   private readonly waiting: { readonly resolve: () => void; readonly reject: (error: unknown) => void }[] = []
   private readonly drains: (() => void)[] = []
@@ -37,12 +39,12 @@ export class Pending {
     return [...this.timeouts].reduce((next, { time }) => Math.min(next, time), Infinity)
   }
 
-  /** While it is full, the task should get no records, and its timers should wait. */
+  /** Whether backpressure applies. If so, the task should take no records and fire no timers. */
   get isFull(): boolean {
     return this.count > 0 && (this.count >= MAX_ROWS || this.hasResults || this.limits.some((isFull) => isFull()))
   }
 
-  /** When the oldest call began for which other slots are idle, or Infinity. */
+  /** The start time of the oldest straggler (a slow call that leaves other slots idle), or Infinity. */
   get stragglerSince(): number {
     return Math.min(...this.stragglers.map((since) => since()))
   }
@@ -76,7 +78,7 @@ export class Pending {
     if (this.count === 0) for (const { resolve } of this.waiting.splice(0)) resolve()
   }
 
-  /** The task has failed outside of any call to it. */
+  /** Records an asynchronous failure, which has no caller to throw to. */
   fail(error: unknown): void {
     this.failure = { error }
     for (const { reject } of this.waiting.splice(0)) reject(error)
@@ -87,7 +89,7 @@ export class Pending {
     this.drains.push(run)
   }
 
-  /** Resolves when no row is left. Rejects with what `failed` of the host has thrown for one of them. */
+  /** Resolves when no row is pending. Rejects if the host's `failed` callback threw for one of the rows. */
   settled(): Promise<void> {
     this.drain()
     if (this.failure !== null) return Promise.reject(this.failure.error)
@@ -114,7 +116,10 @@ export class Pending {
     return () => void this.watched.delete(call)
   }
 
-  /** A commit has waited this much longer for `settled`. Calls without a timeout fail when the total is too long. */
+  /**
+   * Adds to the time that commits have waited for `settled`. Calls without a timeout fail when the total exceeds the
+   * limit.
+   */
   waited(ms: number): void {
     this.waitedMs += ms
     for (const call of this.watched) {

@@ -31,7 +31,7 @@ export function sinkOperator(given: SinkNode, to: Destination, pending: PendingW
   const node = { ...given, key: SmallJson.for(given.key), value: SmallJson.for(given.value) }
   const write = node.role === 'topic' ? resultWriter(node, to) : changeWriter(node, to)
   const mayLoad = node.key.prepareEncode !== undefined || node.value.prepareEncode !== undefined
-  /** The first one waits for its format, the others for the first one. */
+  /** The queued rows. The first is waiting for its format to load, and the rest wait behind it. */
   let waiting: { readonly row: Row; readonly done: () => void }[] = []
   const receive = (row: Row): void => {
     if (row.isLost && node.role === 'topic') return
@@ -66,8 +66,8 @@ function resultWriter(node: SinkNode, { send, limits, now }: Destination): (row:
 }
 
 /**
- * For a repartition topic. Downstream steps subtract an old value, so they must receive it exactly if they received it when it was new: a value that cannot be
- * written is treated as missing, whatever the other one is.
+ * Writes changes to a repartition topic. Downstream steps must subtract an old value only if they once added it. So the
+ * old and new value are checked independently, and one that cannot be written is treated as missing.
  */
 function changeWriter(node: SinkNode, { send, limits, now }: Destination): (row: Row) => void {
   const write = (row: Row): void => {

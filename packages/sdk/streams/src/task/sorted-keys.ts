@@ -5,14 +5,17 @@ import { buildTopology, joinedTopics, type Topology } from '../graph/topology.ts
 import { sortedFormat } from './keys.ts'
 
 /**
- * Makes object keys equal regardless of field order: in the state, and for partitioning internal topics. The keys of records are unchanged.
+ * Makes the state and the partitioning of internal topics ignore the field order of object keys. Record keys are
+ * unchanged.
  *
- * Applications first started by an earlier version continue without it, because their keys are in other partitions, and encoded differently in the state.
+ * This is disabled for applications first started by an earlier release, whose keys are already partitioned and stored
+ * unsorted.
  */
 export function withSortedKeys(topology: Topology, stored?: Description): Topology {
   const { name, nodes } = topology
   const own = new Set(nodes.flatMap((node) => (node.kind === 'sink' && node.role === 'repartition' ? node.topic : [])))
-  // The producers of the other topics have partitioned them by their own bytes. Keys stay there if that join is removed.
+  // External producers partition by unsorted key bytes, so topics joined with theirs must do the same. They stay
+  // unsorted even if the join is later removed.
   const kept = stored === undefined ? [] : unsortedTopics(stored)
   const isUnsorted = (topic: string): boolean => !own.has(topic) || kept.includes(topic)
   const groups = joinedTopics(topology.parts).filter((group) => group.some(isUnsorted))
@@ -20,7 +23,7 @@ export function withSortedKeys(topology: Topology, stored?: Description): Topolo
   const sorted = (node: Node): Node => {
     if (node.kind === 'step')
       return { ...node, stores: node.stores.map((store) => ({ ...store, keys: store.keys.sorted() })) }
-    // Formats with schemas have an order of their own.
+    // Formats with a schema need no sorting, because the schema fixes the field order.
     const isFixed = node.kind === 'source' || !own.has(node.topic) || fixed.has(node.topic)
     if (isFixed || node.partitionOf !== undefined || node.key.prepareEncode !== undefined) return node
     return { ...node, partitionKey: sortedFormat(node.key) }
@@ -32,7 +35,10 @@ export function withSortedKeys(topology: Topology, stored?: Description): Topolo
   }
 }
 
-/** Earlier releases do not store these topics, but derive them from the joins. */
+/**
+ * Returns the stored version's unsorted topics. Earlier releases did not store the list, so it is then derived from the
+ * joins.
+ */
 export function unsortedTopics(stored: Description): readonly string[] {
   return stored.unsortedTopics ?? withSortedKeys(buildOutline(stored)).unsortedTopics ?? []
 }

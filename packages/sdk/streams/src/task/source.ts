@@ -9,12 +9,14 @@ import { type Clock, InputWatermark, isPlausible, type Marker, readMarker, Repar
 import type { TaskOptions } from './task-options.ts'
 import { ownTime } from './topic-limits.ts'
 
-/** Holds the old value of a change, in the records of a table that pass through a repartition topic. */
+/** The header that carries the old value of a table change through a repartition topic. */
 export const OLD_VALUE = 'millrace-old'
 
 /**
- * These hold the `Terms` of the new and the old value. The name of the aggregate follows, because earlier releases
- * pass the headers on. Both have the same length, so that a topic accepts a retraction if it has accepted the value.
+ * Prefixes of the headers that carry the `Terms` of the new and the old value. The aggregate's name is appended,
+ * because earlier releases forward these headers downstream.
+ *
+ * The prefixes have the same length, so a topic that accepted a value also accepts its retraction.
  */
 export const ADDED_TERMS = 'mr+:'
 export const REMOVED_TERMS = 'mr-:'
@@ -33,11 +35,12 @@ export class Source {
   /** The longest `keep` of the `asOf` steps that get their versions from this input topic, or -Infinity. */
   readonly keepMs: number
   private readonly partition = { hasUnread: true }
-  /** The record that `eventTime` has decoded, until it is read. */
+  /** Caches the record that `eventTime` decoded, until `read` consumes it. */
   private head: { readonly record: ConsumedRecord; readonly row: Row | null } | null = null
 
   constructor(node: SourceNode, { subTopology, now, idleMs, commitMs = 0, times, writers }: TaskOptions) {
-    // Downstream of a repartition topic, the clock must not overtake the next record, which waits for a commit.
+    // Allow time for a commit. Otherwise the clock could overtake a record that is still waiting to be committed to a
+    // repartition topic.
     const timeoutMs = node.at === 'arrival' ? ARRIVAL_IDLE_MS + 2 * commitMs : Math.max(idleMs, 2 * commitMs)
     const options = { now, idleMs: timeoutMs, times: times?.[node.name] ?? {} }
     this.node = { ...node, key: SmallJson.for(node.key), value: SmallJson.for(node.value) }
@@ -59,14 +62,20 @@ export class Source {
     this.watermark.update(clock, this.partition)
   }
 
-  /** A partition that is missing from the next records has been read to its end, possibly since the last `advance`. */
+  /**
+   * Notes that this partition has been read to its end if it has no record in `heads`. That may have happened since the
+   * last `advance`.
+   */
   noteEnd(heads: readonly ConsumedRecord[], clock: Clock): void {
     if (this.watermark instanceof InputWatermark && heads.length > 0 && heads[0]?.topic !== this.node.topic)
       if (heads.every(({ topic }) => topic !== this.node.topic))
         this.watermark.upcoming = this.watermark.idleClock(clock)
   }
 
-  /** The time by which a record is interleaved with other topics. One without a plausible event time comes first, so that it blocks nothing. */
+  /**
+   * Returns the time by which a record is ordered against other topics. A record without a plausible event time sorts
+   * first, so that it cannot block its partition.
+   */
   eventTime(record: ConsumedRecord, now: number): number {
     let time = record.timestamp
     if (this.node.role === 'repartition') time = ownTime(record).timestamp
@@ -81,7 +90,10 @@ export class Source {
     return isPlausible(time, now) ? time : -Infinity
   }
 
-  /** Returns null for a marker, and for a tombstone that a stream skips. Throws what the formats throw. */
+  /**
+   * Decodes a record into a row. Returns null for a marker, or for a tombstone that a stream skips. Format errors are
+   * thrown.
+   */
   read(record: ConsumedRecord, clock: Clock): Row | null {
     const { now } = clock
     const { node, watermark, head } = this
@@ -115,7 +127,10 @@ function maxRetention(source: SourceNode, { steps }: SubTopology): number {
   return Math.max(...joins.flatMap(({ keepMs }) => keepMs ?? []))
 }
 
-/** The source whose event times order a topic comes first. A topic can have several, and the order matters most to those that feed a join. */
+/**
+ * Sorts the sources that feed a join first. If several sources read a topic, the first one's event times decide the
+ * processing order, which matters most for joins.
+ */
 export function joinedFirst(sources: readonly Source[], { steps }: SubTopology): Source[] {
   const joined = new Set<string>()
   for (const { name, inputs, stores, reads } of steps.toReversed())
@@ -124,7 +139,7 @@ export function joinedFirst(sources: readonly Source[], { steps }: SubTopology):
   return sources.toSorted((a, b) => Number(joined.has(b.node.name)) - Number(joined.has(a.node.name)))
 }
 
-/** Which of the next records of several topics is processed first: the one with the lowest event time. */
+/** Picks the record to process next from the heads of several topics: normally the one with the lowest event time. */
 export function firstRecord(sources: readonly Source[], heads: readonly ConsumedRecord[], now: number): ConsumedRecord {
   let first = heads[0] as ConsumedRecord
   let earliest = Infinity
@@ -134,19 +149,22 @@ export function firstRecord(sources: readonly Source[], heads: readonly Consumed
     const source = sources.find(({ node }) => node.topic === head.topic) as Source
     if (source.node.role === 'repartition' && findMarker(head) !== null) return head
     const time = source.eventTime(head, now)
-    // The records of a repartition topic come from tasks at different event times.
+    // In a repartition topic, the next record does not predict the watermark, because its writers are at different
+    // event times.
     if (source.node.role !== 'repartition') source.watermark.upcoming = time
     if (time < earliest) [first, earliest] = [head, time]
     const isTable = sources.some(({ node }) => node.topic === head.topic && node.role === 'table')
     if (isTable && head.timestamp < (table?.timestamp ?? Infinity)) table = head
     if (source.keepMs < 0) continue
-    // Versions can be out of order, so those that were written first are read ahead. `keep` limits the state that this takes.
+    // `asOf` versions can be out of order, so read ahead those that were written first. Reading at most `keep` ahead
+    // bounds the state.
     const isOldest = heads.every(({ timestamp }) => head.timestamp <= timestamp)
     const from = isOldest ? Math.min(time, head.timestamp) - source.keepMs : time
     if (version === null || from < version.from) version = { record: head, from }
   }
   if (version !== null && version.from <= earliest && first !== table) first = version.record
-  // A table has only the times at which it was written. An old event that was written later must find its values.
+  // Table records have only write times. Process a table record before any event that was written after it, even if
+  // that event's time is older.
   return table !== null && earliest < first.timestamp && table.timestamp <= first.timestamp ? table : first
 }
 
@@ -166,7 +184,7 @@ export function readRow({ role, key, value, at }: SourceNode, record: ConsumedRe
   return new Row(decoded.key, decoded.value, { timestamp, headers, value: decoded.value, bytes })
 }
 
-/** A header that names the schema of a key or value is wrong once that is encoded again. */
+/** Removes the headers that name the schema of the key or value, since they would be wrong after re-encoding. */
 export function withoutDescriptions(
   headers: ConsumedRecord['headers'],
   { key, value }: Pick<SourceNode, 'key' | 'value'>,
@@ -199,8 +217,8 @@ function toEventTime(time: number | Date): number {
 }
 
 /**
- * Formats that load something first, such as a schema, have to do that before `process` of the task. Returns a promise to wait for, or undefined when
- * nothing is missing.
+ * Lets the formats load what they need to decode a record, such as a schema, before the task processes it. Returns
+ * undefined if there is nothing to wait for.
  */
 export function prepareRecord({ role, key, value }: SourceNode, record: ConsumedRecord): Promise<unknown> | undefined {
   const { topic, headers } = record
@@ -214,15 +232,17 @@ export function prepareRecord({ role, key, value }: SourceNode, record: Consumed
 }
 
 /**
- * The function that loads what the formats of these sources need for a record, or null if they need nothing. What does not exist fails when the record is decoded, and
- * `onError` decides. Rejects if that cannot be determined yet, because a registry does not respond or denies access.
+ * Returns a function that loads the schemas needed to decode a record, or null if the formats need none.
+ *
+ * The function rejects if the registry is unavailable or denies access. A schema that does not exist fails later,
+ * during decoding, where `onError` applies.
  */
 export function preparation(sources: readonly SourceNode[]): ((record: ConsumedRecord) => Promise<void>) | null {
   const loading = sources.filter(
     ({ key, value }) => key.prepareDecode !== undefined || value.prepareDecode !== undefined,
   )
   if (loading.length === 0) return null
-  // A record is prepared again for as long as it waits for those of other topics.
+  // Remember failures, because a record is prepared repeatedly while it waits for other topics.
   const failed = new WeakSet<ConsumedRecord>()
   return async (record) => {
     if (failed.has(record)) return

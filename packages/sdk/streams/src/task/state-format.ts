@@ -3,8 +3,8 @@ import type { Format, FormatContext, PlainFormat } from '@millrace/client'
 import { isEnvironmentError } from '../errors.ts'
 
 /**
- * The format for values in the state, which is read and written synchronously. Formats that load something first, such as the schemas of a registry,
- * cannot do that. Their values are stored as JSON, and resolved to today's schema when they are read.
+ * Returns the format to use in state stores, which are synchronous. A format that loads schemas asynchronously is
+ * replaced by JSON, and its values are resolved to the current schema when they are read.
  */
 export function forState<T>(format: Format<T>): Format<T> {
   if (format.prepareEncode === undefined && format.prepareDecode === undefined) return format
@@ -20,12 +20,15 @@ export function forState<T>(format: Format<T>): Format<T> {
   }
 }
 
-/** The bytes before JSON in a repartition topic. Formats of a schema registry begin with a zero. */
+/**
+ * The prefix of JSON values in a repartition topic. It distinguishes them from schema registry values, which start with
+ * a zero byte.
+ */
 const JSON_MARK = Buffer.from('millrace-json ')
 
 /**
- * The format for values in a repartition topic. A schema registry may have no schema for such a topic, because the application has not specified one: it
- * reads with the schema of each record. The values are then written as JSON.
+ * Returns the value format for a repartition topic. It falls back to JSON if the registry has no schema for that topic,
+ * as happens when the application specifies none and reads each record with its writer schema.
  */
 export function forRepartition<T>(format: Format<T>): Format<T> {
   if (forState(format) === format) return format
@@ -49,8 +52,9 @@ export function forRepartition<T>(format: Format<T>): Format<T> {
 }
 
 /**
- * The format for keys in a repartition topic. If a schema registry has no schema for that topic, keys use that of `source`, the topic that they are
- * joined with. JSON would not do: equal keys must have equal bytes, or they are in different partitions.
+ * Returns the key format for a repartition topic. If the registry has no schema for that topic, it uses the key schema
+ * of `source`, the other side of the join. JSON would not work, because equal keys need equal bytes to reach the same
+ * partition.
  */
 export function keysOfTopic<T>(format: Format<T>, source: string): Format<T> {
   if (forState(format) === format) return format
@@ -72,18 +76,27 @@ export function keysOfTopic<T>(format: Format<T>, source: string): Format<T> {
   }
 }
 
-/** Objects with one field of these names represent types that JSON lacks. `$object` stands for an object that looks like one of them. */
+/**
+ * Tags for the types that JSON lacks, each stored as an object with that single field. `$object` escapes an ordinary
+ * object that looks like a tagged one.
+ */
 const BYTES = '$bytes'
 const BIGINT = '$bigint'
 const DATE = '$date'
 const OBJECT = '$object'
 
-/** While they pass through `JSON`, non-finite numbers and bytes that are not a `Buffer` are strings with these prefixes. */
+/**
+ * Unique prefixes for the placeholder strings that carry non-finite numbers and non-`Buffer` bytes through
+ * `JSON.stringify` and `JSON.parse`.
+ */
 const OWN = randomUUID()
 const NUMBER = `${OWN}n`
 const NO_BUFFER = `${OWN}b`
 
-/** How they are stored. Earlier versions read the same state, so it is marked by white space, which they ignore. Keys have none: their bytes must not change. */
+/**
+ * The stored form of each placeholder. Whitespace marks the type, so that earlier releases can still read the state.
+ * Keys are never marked, because their bytes must not change.
+ */
 const MARKS = [
   [`"${NUMBER}NaN"`, 'null\t'],
   [`"${NUMBER}Infinity"`, 'null\n'],
@@ -91,7 +104,7 @@ const MARKS = [
   [`"${NO_BUFFER}`, '\t"'],
 ] as const
 
-/** JSON that preserves bytes, dates, bigints and non-finite numbers, which schemas have. */
+/** JSON extended with the types that schemas support: bytes, dates, bigints and non-finite numbers. */
 export const extendedJson: PlainFormat<unknown> = {
   encode(value, context?: FormatContext) {
     let text = JSON.stringify(toJson(value, context?.part === 'key'))

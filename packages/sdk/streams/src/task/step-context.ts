@@ -9,18 +9,20 @@ import type { TimerClock, OnTimer, Timers } from './timers.ts'
 /** Calls `emit` with each of the items that a row has produced. The step must emit nothing else for that row. */
 export type EmitEach = <T>(row: Row, items: Iterable<T>, emit: (row: Row, item: T) => void) => void
 
-/** What the operator of a step gets from its task. Everything in it is synchronous. */
+/** The services that a task provides to a step's operator. All of them are synchronous. */
 export interface StepContext {
-  /** The partition that the task reads of all its topics. */
+  /** The partition number that the task reads in each of its topics. */
   readonly partition: number
-  /** One of the step's `stores` or `reads`. */
+  /** Returns a store that the step lists in `stores` or `reads`. */
   store<K, V>(name: string): Store<K, V>
   scan<K>(store: string): KeyScan<K>
   /** Runs a job that emits nothing, before the task starts. */
   load(job: Job): void
   /** Completes a job before the next record or timer. The watermark of the step waits for it. */
   defer(job: Job): void
-  /** Runs a job in turns with the records, and again if the rows of a table change without records. */
+  /**
+   * Runs a job interleaved with record processing. The job restarts if table rows change other than through records.
+   */
   inBackground(start: () => Job): void
   /** Whether the turn is over, so that a step must defer the rest of a long job. */
   readonly mustPause: () => boolean
@@ -30,37 +32,46 @@ export interface StepContext {
   /** The function that passes a row to one later node of the task. */
   receiver(node: string): (row: Row, input: number) => void
   /**
-   * The stores with `owner` that lack rows, because an earlier release has emitted these without recording them. A
-   * step removes its store when it has caught up on that.
+   * The stores of emitted rows that are still incomplete, because an earlier release emitted rows without recording
+   * them. A step removes its store from this set once it has recorded (adopted) those rows.
    */
   readonly adopting: Set<string>
   /** The lookups of this step set these flags when a function of a table throws, or reads headers, which are not stored. */
   readonly lookups: { hasFailed: boolean; needsHeaders: boolean }
   /** Timers in event time, or by another `clock`. The step must have a store from `timerStore` with this name. */
   timers(store: string, onTimer: OnTimer, clock?: TimerClock): Timers
-  /** The watermark of the step, which includes its grace period: what ends at or before it is closed. It never moves back. */
+  /**
+   * Returns the step's watermark, less its grace period. Windows that end at or before it are closed. It never moves
+   * back.
+   */
   watermark(): number
   /** The watermark up to which state can be deleted. With `atLeastOnce` it is that of the last commit, because later records may be processed again. */
   safeWatermark(): number
   /**
-   * No event-time timer of the step is left before this time. It can be behind the watermark when a row arrives,
-   * because the results of asynchronous steps do not wait for timers.
+   * Returns a lower bound for the step's next event-time timer. It can be behind the watermark when a row arrives,
+   * because results of asynchronous steps do not wait for timers.
    */
   nextTimer(): number
-  /** Whether an event time counts as progress of time. The verdict is the one that the watermarks get. */
+  /** Whether an event time is plausible (not far in the future), by the same rule that watermarks use. */
   isPlausible(time: number): boolean
-  /** The record that is being processed, for a row that has to wait. Null while timers fire. */
+  /** Returns the input record being processed, to be stored with a buffered row. Returns null while timers fire. */
   input(): ConsumedRecord | null
-  /** Passes a buffered row to `receive`. An error is attributed to the record that it came from: null for a timer that fires ahead of a record. */
+  /**
+   * Passes a buffered row to `receive`. Errors are attributed to `input`, the row's original record, which is null for
+   * a timer that fires ahead of a record.
+   */
   resume(row: Row, input: ConsumedRecord | null, receive: (row: Row) => void): void
   /** All values in milliseconds that the step's `late` setting has had in this state, by index. It is `[0]` for a step without one. */
   readonly gracePeriods: readonly number[]
   /** Milliseconds since 1970. */
   wallClock(): number
   readonly changes: Changes
-  /** Before a key of this table changes: expires its overdue values in the tables that it is joined with. */
+  /** Expires a key's overdue values in the tables joined with this one. Call it before the key changes. */
   expireJoined(key: unknown, time: number): void
-  /** Registers this table for `expireJoined`. `time` is limited by its own inputs: if they lag, they may still renew the key. */
+  /**
+   * Registers this table for `expireJoined`. `time` is capped by the table's own inputs, because a lagging input may
+   * still renew the key.
+   */
   onJoinedChange(expire: (key: unknown, time: number) => void): void
   /** The canonical form of a key. Needed where the bytes of keys are compared. */
   equalKey<K>(key: K): K
@@ -68,11 +79,10 @@ export interface StepContext {
   keyId(key: unknown): string
   /** Reports an error in one of several effects of a row or timer, so that the others still happen. Throws if the task has to stop. */
   failed(error: unknown, record: StreamRecord, step?: string): void
-  /** As in `TaskHost`. */
+  /** Logs a mistake that a worker tolerates. See `TaskHost.warn`. */
   readonly warn?: ((message: string) => void) | undefined
   /** Increments a counter of the step, such as `late`. */
   count(counter: string): void
-  /** For asynchronous steps. */
   readonly pending: PendingWork
 }
 
@@ -81,23 +91,29 @@ export interface StepContext {
  * arrived, so that no result is late.
  */
 export interface PendingWork {
-  /** Whether the task has stopped before all results arrived. They are no longer needed. */
+  /** Whether the task has stopped, so that outstanding results are no longer needed. */
   hasEnded(): boolean
   /** Returns the function to call when the row's results have been emitted. */
   begin(row: Row): () => void
   /** Runs `resume`, which emits results, as part of the task. An error is attributed to the step and to this row, which was passed to `begin`. */
   resume(row: Row, resume: () => void): void
-  /** Calls `emit` after those of earlier results: at once, or in a later turn if this one is over. */
+  /** Calls `emit` after all earlier results have been emitted. If the current turn is over, it runs in a later one. */
   deliver(emit: () => void): void
   /** Calls `run` once after this many milliseconds of wall-clock time. Returns the function that cancels it. */
   after(ms: number, run: () => void): () => void
-  /** For a call without a timeout: calls `giveUp` when commits have waited too long for it. Returns the function to call when it has completed. */
+  /**
+   * Watches a call that has no timeout, and calls `giveUp` if commits wait too long for it. Returns a function to
+   * invoke on completion.
+   */
   watch(giveUp: (waitedMs: number) => void): () => void
-  /** Calls `run` whenever the task waits until nothing is pending: a partial batch must be flushed then. */
+  /** Registers `run` to flush a partial batch whenever the task starts waiting for all pending rows. */
   onDrain(run: () => void): void
-  /** The time on the clock of `after`. */
+  /** Returns the current time on the clock that `after` uses. */
   now(): number
-  /** Registers a function that returns when a call began for which the other slots of the step are idle, or Infinity. */
+  /**
+   * Registers a function that returns the start time of the step's straggler (a slow call that leaves other slots
+   * idle), or Infinity.
+   */
   reportStraggler(since: () => number): void
   /** Backpressure: while `isFull` holds, the task accepts no records, and its timers wait. */
   limit(isFull: () => boolean): void
@@ -110,7 +126,7 @@ export function isIncomplete({ key, value }: Row, context: StepContext): boolean
   return true
 }
 
-/** A late record is counted, whether or not the application uses the output. */
+/** Counts a late record and sends it to the `late` output, whether or not the application reads that output. */
 export function forwardLate(context: StepContext, late: (row: Row) => void, row: Row): void {
   context.count('late')
   late(row)

@@ -8,11 +8,10 @@ export class StepError extends Error {
   override readonly name = 'StepError'
   readonly retriable = false
   readonly fix = 'Fix the step or the record. Or set onError to skip such records or write them to a dead letter queue.'
-  /** The name of the step. */
   readonly step: string
   /** The record as the step received it, or the key and time of a timer; null if its source could not decode it. */
   readonly record: StreamRecord | null
-  /** The input record from which it originated; null if a timer fired. */
+  /** The input record that led to the error, or null if a timer did. */
   readonly input: ConsumedRecord | null
 
   constructor(
@@ -28,7 +27,7 @@ export class StepError extends Error {
   }
 }
 
-/** A function can throw anything. */
+/** Describes a thrown value, which need not be an `Error`. */
 function describeCause(cause: unknown): string {
   if (cause instanceof Error) return cause.message
   return typeof cause === 'string' ? cause : inspect(cause)
@@ -45,7 +44,7 @@ export class StepErrors {
     this.decide = decide
   }
 
-  /** Returns if the row is skipped. */
+  /** Reports an error to the host. Returns normally if the row is skipped, and throws if the task must stop. */
   fail(step: string, record: StreamRecord | null, error: unknown): void {
     if (this.stop === null)
       try {
@@ -56,7 +55,7 @@ export class StepErrors {
     throw this.stop.error
   }
 
-  /** An error belongs to the step that throws it. The upstream steps continue as if it had accepted the row. */
+  /** Wraps a step so that its errors are attributed to it. Upstream steps continue as if it had accepted the row. */
   guard(step: string, receive: Receive): Receive {
     return (row, input) => {
       try {
@@ -67,7 +66,7 @@ export class StepErrors {
     }
   }
 
-  /** Errors during the call are attributed to a record. */
+  /** Runs `run`, and attributes any errors to `record`. */
   within(record: ConsumedRecord | null, run: () => void): void {
     const before = this.input
     this.input = record
@@ -85,7 +84,7 @@ export class StepErrors {
     this.endCall()
   }
 
-  /** This and `endCall` do what `call` does, without a closure for each record. */
+  /** `beginCall` and `endCall` are equivalent to `call`, but avoid allocating a closure for each record. */
   beginCall(): void {
     this.stop = null
   }

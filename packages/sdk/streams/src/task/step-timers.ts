@@ -24,7 +24,10 @@ export class StepTimers {
   readonly node: StepNode
   private readonly deps: StepTimersDeps
   private readonly queues: Readonly<Record<TimerClock, TimerQueue[]>> = { event: [], records: [], wall: [] }
-  /** Stored timers include a grace period. It is the longest that the step has had, so that none fires too late after a change. */
+  /**
+   * The grace period included in stored timer times. It is the longest that the step has ever had, so that no timer
+   * fires too late after `late` changes.
+   */
   private readonly shiftMs: number
   private store: TimerStore | null = null
   /** The watermark of the last commit that has begun, and of the last one that is complete. */
@@ -42,12 +45,12 @@ export class StepTimers {
     return this.store !== null
   }
 
-  /** As `safeWatermark` of `StepContext`. */
+  /** The watermark up to which state can be deleted. See `StepContext.safeWatermark`. */
   get safeWatermark(): number {
     return this.deps.options.mayRepeat === true ? this.committed : this.watermark.closed
   }
 
-  /** Whether a timer was set for an event time that has passed, or has waited for a pause. */
+  /** Whether an event-time timer is overdue, because it was set in the past or firing was paused. */
   get isDue(): boolean {
     const { event, records } = this.queues
     return this.nextOf(event) <= this.watermark.due || this.nextOf(records) <= this.safeWatermark
@@ -102,7 +105,7 @@ export class StepTimers {
     const until = time + this.shiftMs
     for (const queue of this.queues[clock]) {
       if (queue.next <= until && !this.isHeld) queue.fire(until)
-      // After a pause, a TTL must not delete the state that the remaining timers need.
+      // If this queue has paused, stop here, so that a TTL cannot delete state that its remaining timers need.
       if (queue.next <= until) return
     }
   }
@@ -115,7 +118,7 @@ export class StepTimers {
       this.store?.set(WATERMARK, { items: [{ time, value: null, mark: 0 }], last: 0 }, time)
   }
 
-  /** The commit is complete. */
+  /** Called when the commit is complete. */
   written(): void {
     this.committed = this.committing
   }
@@ -138,7 +141,8 @@ export class StepTimers {
       if (found !== undefined) lists.push({ ...found, part: 0 })
     }
     if (lists.length === 0) return
-    // An earlier release has written this state. Except in sessions, its last timer tells with which grace period it has closed windows.
+    // This state is from an earlier release, which stored no watermark. Except for sessions, the last timer's mark
+    // shows which grace period was used to close windows.
     const last = store.get(lists.reduce((a, b) => (a.start > b.start ? a : b)))?.items.at(-1)
     this.watermark.close(this.watermark.reached - (this.deps.context.gracePeriods[last?.mark ?? 0] ?? Infinity))
   }

@@ -15,7 +15,10 @@ export interface Store<K, V> {
   /** `timestamp` is the event time of the value. The record in the changelog has it, too. */
   set(key: K, value: V, timestamp: number): void
   delete(key: K, timestamp: number): void
-  /** For values that an application may have mutated anyway. Throws if `set` would now, and the key then keeps its value as it was set. */
+  /**
+   * Validates a value again, in case the application has mutated it. Throws if `set` would now reject it, and reverts
+   * to the value as it was set.
+   */
   checkAgain?(key: K): void
 }
 
@@ -24,38 +27,46 @@ export interface StoreEntry<V> {
   readonly timestamp: number
 }
 
-/** A store as plain data. Its changelog has the same keys and values, so that other applications can read the state. */
+/**
+ * The definition of a store, as plain data. Its changelog has the same keys and values, so other applications can read
+ * the state.
+ */
 // oxlint-disable-next-line typescript/no-explicit-any -- Stores of all types are in one list.
 export interface StoreSpec<K = any, V = any> {
   readonly name: string
   readonly keys: KeyCodec<K>
   readonly value: Format<V>
-  /** A global table needs no changelog: each worker reads this input topic. */
+  /** The input topic of a global table. Each worker reads it directly, so there is no changelog. */
   readonly source?: string
   /** The source topic of a table. */
   readonly topic?: string
   /**
-   * The same topic if earlier versions restored the table from it, and had no changelog. That topic may lack values by now: compaction leaves only the
-   * last one of a key, which the task may not have processed yet.
+   * The source topic, if earlier releases restored the table from it instead of from a changelog. Compaction may have
+   * replaced its values with newer ones that the task has not processed yet.
    */
   readonly seed?: string
   /** What a query returns for a stored value; undefined to hide it from queries. Default: the value. */
   readonly shown?: (value: V) => unknown
-  /** `internal` stores have lists and timers of a step. They are of no use to a query. */
+  /** `internal` stores hold a step's lists and timers, and cannot be queried. */
   readonly role: 'table' | 'windows' | 'internal'
-  /** Unknown to earlier versions of this library. Their workers would treat a description that lists it as a loss of state. */
+  /**
+   * Marks a store that earlier releases do not know. Descriptions omit it, because those releases would treat it as
+   * lost state.
+   */
   readonly isAdded?: boolean
-  /** For a store that records what was emitted: the stateful step with which it begins and ends. */
+  /** For a store of emitted rows, the stateful step whose lifetime it shares. */
   readonly owner?: string
   /**
-   * Whether its changes are written before or after those of the other stores. With `around`, values come first and
-   * tombstones last. Without transactions, a crash can leave a partial commit: a timer must exist as long as the state
+   * Whether this store's changes are written before or after those of other stores. With `around`, values come first
+   * and tombstones last.
+   *
+   * The order matters without transactions, where a crash can leave a partial commit. A timer must outlive the state
    * that it serves, and a buffered row must remain until its results are written.
    */
   readonly writeOrder?: 'first' | 'last' | 'around'
   /**
-   * A commit without a transaction writes this entry before its changes, and deletes it after them. A step whose
-   * entries depend on each other finds it after a partial commit.
+   * An entry that reveals a partial commit to a step whose entries depend on each other. A non-transactional commit
+   * writes it first and deletes it last.
    */
   readonly partialMark?: { readonly key: K; readonly value: V }
 }
@@ -77,7 +88,7 @@ export interface StoreChange {
   readonly order?: 'first' | 'last' | undefined
 }
 
-/** Changes in the order in which they must be written. */
+/** Groups changes in the order in which they must be written. */
 export function inOrder(changes: readonly StoreChange[]): StoreChange[][] {
   const groups = Map.groupBy(changes, ({ order }) => order)
   return (['first', undefined, 'last'] as const).map((order) => groups.get(order) ?? [])
@@ -85,7 +96,10 @@ export function inOrder(changes: readonly StoreChange[]): StoreChange[][] {
 
 /** The approximate memory of a cached entry, without its key and value. */
 const ENTRY_BYTES = 200
-/** One in this many changed entries is encoded early to learn its size. A prime avoids following a pattern of keys. */
+/**
+ * Every Nth changed entry is encoded early to estimate sizes. N is prime, so that the sample does not align with
+ * patterns in the keys.
+ */
 const SAMPLE_INTERVAL = 61
 
 interface Entry<K, V> extends StoreEntry<V> {
@@ -93,11 +107,11 @@ interface Entry<K, V> extends StoreEntry<V> {
   value: V | undefined
   timestamp: number
   isDirty: boolean
-  /** Whether the database has the key, or will have it with the changes that were taken. */
+  /** Whether the database has the key, or will have it once the current commit is written. */
   isStored: boolean
-  /** Its size when it was last read or written. */
+  /** The entry's size when it was last read or written. */
   bytes: number
-  /** With `checks`: the value of a change that was not taken yet, as it was set. */
+  /** The uncommitted value, encoded at the time it was set. Used only with `checks`. */
   checked: Uint8Array | null
 }
 
@@ -105,17 +119,18 @@ export interface StoreOptions {
   readonly read: ReadCommitted
   /** The size of each generation of the cache, in bytes. */
   readonly capacity: number
-  /** Whether values are frozen. */
   readonly freezes?: boolean
   /** The limits of the changelog. */
   readonly limits?: () => TopicLimits
-  /** As `checksState` of the task. */
+  /** Whether values are validated as they are set. See `TaskOptions.checksState`. */
   readonly checks?: boolean
-  /** Whether a commit can be written in part. */
+  /** Whether a crash can leave a commit partially written. */
   readonly mayRepeat?: boolean
 }
 
-/** The commit has a value that cannot be stored. It is unknown which record it came from. */
+/**
+ * Thrown when a commit contains a value that cannot be stored. The record that produced the value is unknown by then.
+ */
 export class UnstorableError extends Error {
   override readonly name = 'UnstorableError'
 
@@ -125,9 +140,10 @@ export class UnstorableError extends Error {
 }
 
 /**
- * The state of one store in one task. Changes stay in memory until the task is committed, so an aborted transaction leaves nothing behind, and a key
- * that changes often is written once. Clean entries are cached in two generations: `recent` has those used since it was last full, and
- * `older` those before.
+ * One store in one task. Changes stay in memory until the commit, so an aborted transaction leaves nothing behind, and
+ * a frequently updated key is written once.
+ *
+ * Clean entries are cached in two generations. When `recent` is full, it replaces `older`.
  */
 export class TaskStore<K, V> implements Store<K, V> {
   readonly spec: StoreSpec<K, V>
@@ -141,9 +157,9 @@ export class TaskStore<K, V> implements Store<K, V> {
   private recent = new Entries<K, V>()
   private older = new Entries<K, V>()
   private dirty: Entry<K, V>[] = []
-  /** The changes that were taken, until `readCommitted` returns them. */
+  /** The entries of the commit in progress, kept until the database has them. */
   private writing: readonly Entry<K, V>[] = []
-  /** The size of the changes with which `recent` began. */
+  /** The size of the dirty entries that were carried over into `recent`. */
   private carriedBytes = 0
   /** The estimated size of the first `count` entries of `dirty`. */
   private estimate = { count: 0, bytes: 0 }
@@ -165,8 +181,8 @@ export class TaskStore<K, V> implements Store<K, V> {
   }
 
   /**
-   * Returns the approximate size of the changes. Encoding each value as it is set would be slow, so an entry counts with
-   * its stored size, and a sample shows how much the entries have grown.
+   * Estimates the size of the uncommitted changes. Encoding every value would be slow, so this uses each entry's last
+   * stored size, adjusted by the growth seen in a sample.
    */
   estimateChangeBytes(): number {
     const { dirty, estimate } = this
@@ -178,7 +194,7 @@ export class TaskStore<K, V> implements Store<K, V> {
     return estimate.bytes
   }
 
-  /** Returns the keys that have a value which the database may lack. */
+  /** Returns the keys whose values may not have been written to the database yet. */
   uncommittedKeys(): K[] {
     return [...this.writing, ...this.dirty].filter(({ value }) => value !== undefined).map(({ key }) => key)
   }
@@ -194,7 +210,7 @@ export class TaskStore<K, V> implements Store<K, V> {
     let entry = this.recent.get(group, id)
     if (entry !== undefined) return entry
     entry = this.older.get(group, id) ?? this.committed(key)
-    // Others read a global table for a long time without a commit.
+    // Trim on reads too, because other tasks can read a global table for a long time between its commits.
     const isFull = this.capacity > 0 && this.recent.bytes >= this.capacity + 2 * this.carriedBytes
     if (isFull && this.writing.length === 0) this.trim()
     this.recent.add(group, id, entry)
@@ -235,19 +251,19 @@ export class TaskStore<K, V> implements Store<K, V> {
     return this.withPartialMark(changes)
   }
 
-  /** Called when `readCommitted` returns all changes that were taken: only then may an entry be evicted. */
+  /** Evicts old cache entries. Call it only once the database has all changes returned by `takeChanges`. */
   trim(): void {
     this.writing = []
     if (this.recent.bytes < this.capacity || this.recent.bytes === 0) return
     const { keys } = this.spec
-    // Without a capacity, each read after a commit decodes the stored bytes.
+    // A capacity of 0 disables the cache, so reads after a commit decode the stored bytes.
     this.older = this.capacity === 0 ? new Entries() : this.recent
     this.recent = new Entries()
     for (const entry of this.dirty) this.recent.add(keys.group(entry.key), keys.id(entry.key), entry)
     this.carriedBytes = this.recent.bytes
   }
 
-  /** The committed state was replaced. Changes that were not taken are lost. */
+  /** Drops the cache and any uncommitted changes, after the database contents were replaced. */
   forget(): void {
     this.writing = []
     this.dirty = []
@@ -260,7 +276,7 @@ export class TaskStore<K, V> implements Store<K, V> {
     try {
       return Math.max(0, entryBytes(this.encode(key, value, timestamp)) - bytes)
     } catch {
-      // The commit reports a value that cannot be stored.
+      // Ignore the error here. The commit will report the unstorable value.
       return 0
     }
   }
@@ -271,7 +287,7 @@ export class TaskStore<K, V> implements Store<K, V> {
     this.recent.bytes += bytes - entry.bytes
     entry.bytes = bytes
     entry.isStored = change.value !== null
-    // A raw value is a part of a fetched batch, which would stay in memory with it.
+    // Copy a raw value, which would otherwise keep its whole fetched batch in memory.
     if (change.value !== null && change.value === entry.value) entry.value = Buffer.from(change.value) as V
     return change
   }
@@ -298,7 +314,7 @@ export class TaskStore<K, V> implements Store<K, V> {
     try {
       entry.checked = this.encode(entry.key, value, entry.timestamp).value
     } catch (error) {
-      // A function may have mutated the value before setting it.
+      // Restore the previous value from its bytes, because a user function may have mutated the cached object.
       if (!entry.isDirty) entry.value = this.committed(entry.key).value
       else if (entry.checked !== null) entry.value = this.spec.value.decode(entry.checked, this.context.value)
       throw error
@@ -330,7 +346,7 @@ export class TaskStore<K, V> implements Store<K, V> {
 class Entries<K, V> {
   bytes = 0
   private readonly groups = new Map<string | number, Map<string | number, Entry<K, V>>>()
-  /** Most lookups are in the same group as the one before. */
+  /** Caches the last group, because most consecutive lookups use the same one. */
   private lastGroup: string | number = 0
   private last: Map<string | number, Entry<K, V>> | undefined
 
@@ -339,7 +355,7 @@ class Entries<K, V> {
     return this.last?.get(id)
   }
 
-  /** Only for keys that are not there. */
+  /** Adds an entry. Its key must not be present yet. */
   add(group: string | number, id: string | number, entry: Entry<K, V>): void {
     this.bytes += entry.bytes
     const entries = this.groups.get(group)

@@ -17,33 +17,39 @@ export interface OutputRecord extends RecordContent {
  * What a task needs from its host: a worker with LevelDB and a cluster, or a test driver with maps.
  */
 export interface TaskHost {
-  /** What the database has for a key. The changes of `commit` must be in it before `written` is called. */
+  /** Reads a key from the database, which must contain the changes of `commit` before `written` is called. */
   read(store: string, key: Uint8Array): StoredValue | undefined
   /** Reads keys from the database. A host that returns promises awaits `jobs.loaded()` before it uses a new task. */
   keys(store: string, range: ScanRange): KeyPage | Promise<KeyPage>
-  /** A global table. */
+  /** Returns the store of a global table. */
   global(store: string): Store<unknown, unknown>
-  /** Takes a record for the transaction, or for the next write before the commit. */
+  /** Queues an output record for the next commit. */
   send(record: OutputRecord): void
   /** The current limits of a topic that the task writes. Default: none. */
   limits?(topic: string): TopicLimits
-  /** The current time on the clock of `advance`, without its pauses. Timeouts start from it, because the last call of `advance` can be long ago. */
+  /**
+   * Returns the current time on the clock that `advance` uses, ignoring its pauses. Timeouts start from this time,
+   * because the last `advance` may have been long ago.
+   */
   now?(): number
-  /** An asynchronous step has a result, or the database has responded to a job. */
+  /** Called when an asynchronous step has a result, or a job's database read has completed. */
   answered?(): void
   /** Whether this call has taken too long. The remaining due timers then wait for the next call of `advance`. */
   mustPause?(): boolean
-  /** As `mustPause`, for the results of asynchronous steps, which backpressure does not hold up. */
+  /** Like `mustPause`, but ignores backpressure. Used for the results of asynchronous steps. */
   isTurnOver?(): boolean
   /** Whether timers are paused. */
   holdsTimers?(): boolean
   /** Logs a mistake that a worker tolerates. Without it, as in the test driver, the record fails. */
   readonly warn?: (message: string) => void
-  /** Handles a record, window or timer that cannot be decoded, processed or encoded: it is skipped when this returns, and the task stops with what it throws. */
+  /**
+   * Handles a record, window or timer that cannot be decoded, processed or encoded. Returning skips it, and throwing
+   * stops the task.
+   */
   failed(error: StepError): void
 }
 
-/** By step: all values in milliseconds that its setting `late` has had, if it has changed. */
+/** All grace periods in milliseconds that each step has had, for steps whose `late` setting has changed. */
 export type GracePeriodHistory = Readonly<Record<string, readonly number[]>>
 
 export interface TaskOptions {
@@ -55,7 +61,7 @@ export interface TaskOptions {
   readonly now: number
   /** The idle timeout: how long an input may have no records before it no longer holds back the watermark. */
   readonly idleMs: number
-  /** How long records wait for a commit, before which the tasks downstream of a repartition topic cannot read them. Default: 0. */
+  /** How long records in a repartition topic wait for a commit before downstream tasks can read them. Default: 0. */
   readonly commitMs?: number
   /** The size of each of the two generations in the cache of a store. */
   readonly cacheBytes: number
@@ -63,32 +69,43 @@ export interface TaskOptions {
   readonly pageSize?: number
   /** Freezes stored values, so that a function that mutates one fails instead of corrupting the state. It is slow, so it is for tests. */
   readonly freezes?: boolean
-  /** Encodes each stored value when it is set, so that one that cannot be stored fails its record. Otherwise `set` is faster, and `commit` throws. */
+  /**
+   * Encodes each value as it is set, so that an unstorable value fails its own record. Without this option `set` is
+   * faster, but the whole `commit` throws.
+   */
   readonly checksState?: boolean
   /** For each repartition topic that the sub-topology reads: the ids of the tasks that write to it. */
   readonly writers: Readonly<Record<string, readonly string[]>>
-  /** As in `Topology`. */
+  /** Whether object keys are equal regardless of field order. */
   readonly hasSortedKeys?: boolean | undefined
-  /** A key of each table as its topic has it. Stored keys have sorted fields, and a scan gives them this order back. */
+  /**
+   * A sample key from each table's topic. Stored keys have sorted fields, and scans use the sample to restore the
+   * original field order.
+   */
   readonly sampleKeys?: ReadonlyMap<string, unknown>
-  /** Whether a crash can come after results and state were written, and before the offsets. Then the records are processed again. */
+  /**
+   * Whether records may be processed again, because a crash can occur between writing the results and committing the
+   * offsets.
+   */
   readonly mayRepeat?: boolean
-  /** By step: `gracePeriods` of its context. */
+  /** The `StepContext.gracePeriods` of each step. */
   readonly gracePeriods?: GracePeriodHistory
-  /** `adopting` of the last commit. */
+  /** The `TaskCommit.adopting` of the last commit. */
   readonly adopting?: readonly string[] | undefined
-  /** `times` of the last commit. */
+  /** The watermarks of the last commit. */
   readonly times?: TaskCommit['times']
 }
 
 /**
- * What is committed atomically: the state changes, including timers, and the watermark of each input. They are written in one batch with the
- * offsets of the inputs, after the transaction with the outputs, the changelog and the same offsets was committed.
+ * The data that a task commits atomically: state changes, including timers, and the watermark of each input.
+ *
+ * The worker first commits a transaction with the outputs, the changelog and the input offsets. It then writes this
+ * data and the same offsets to the database in one batch.
  */
 export interface TaskCommit {
   readonly changes: readonly StoreChange[]
-  /** As in `StepContext`. */
+  /** The stores that still lack rows emitted by an earlier release. See `StepContext.adopting`. */
   readonly adopting: readonly string[]
-  /** By source and writer. */
+  /** The watermarks, keyed by source and then by upstream task. */
   readonly times: Readonly<Record<string, ChannelTimes>>
 }

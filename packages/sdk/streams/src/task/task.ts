@@ -36,9 +36,9 @@ export class Task {
   private readonly stores: ReadonlyMap<string, TaskStore<unknown, unknown>>
   private readonly sources: readonly Source[]
   private readonly ordering: readonly Source[]
-  /** By source: the function that takes its rows. */
+  /** For each source, the function that forwards its rows downstream. */
   private readonly forwarders: ReadonlyMap<Source, (row: Row) => void>
-  /** For the steps that have timers, in topological order. */
+  /** The timers of each step that has any, in topological order. */
   private readonly timers: StepTimers[] = []
   private readonly stepCounters: Record<string, Record<string, number>> = {}
   private readonly sinks: readonly SinkNode[]
@@ -46,10 +46,13 @@ export class Task {
   private readonly watermarks: ReadonlyMap<string, StepWatermark>
   /** Whether there was an earlier run that has committed something. */
   private readonly hasRun: boolean
-  /** The last marker sent to each topic. It is empty after a record, because downstream tasks then wait for another marker. */
+  /**
+   * The last marker sent to each topic. Sending a record clears it, because downstream tasks then wait for a new
+   * marker.
+   */
   private readonly markers = new Map<string, string>()
   private readonly changes: Changes
-  /** By table with a TTL. */
+  /** The function that expires overdue values, for each table with a TTL. */
   private readonly expirers = new Map<string, StepContext['expireJoined']>()
   private readonly equalKey: StepContext['equalKey']
   private readonly keyId: StepContext['keyId']
@@ -57,13 +60,19 @@ export class Task {
   private clock: Clock
   /** The wall clock, for the application's wall-clock timers. */
   private wallClock: number
-  /** The time up to which such timers fire. It is fixed while some are left, or timers that set further timers would starve the records. */
+  /**
+   * The time up to which wall-clock timers fire. It does not advance while any are due, or timers that set new timers
+   * would starve the records.
+   */
   private wallTimers = -Infinity
   private hasWallTimersLeft = false
-  /** For errors: the records of rows that are in asynchronous steps. */
+  /** The input record of each row in an asynchronous step, for error reports. */
   private readonly inputs = new WeakMap<Row, ConsumedRecord>()
   private hasEnded = false
-  /** Until it knows which topics have records, the clock is ignored, and timers that were due before the start still have to fire. */
+  /**
+   * True until the task knows which topics have unread records. Until then it ignores the clock, and timers due before
+   * the start have yet to fire.
+   */
   private isNew = true
 
   constructor(options: TaskOptions) {
@@ -122,7 +131,7 @@ export class Task {
     } finally {
       errors.input = null
     }
-    // A timer can be set for a time that has passed.
+    // Check for due timers even if the watermark has not moved, because the record may have set one in the past.
     if (hasMoved || this.hasDue) this.moveTime()
     errors.endCall()
   }
@@ -147,7 +156,7 @@ export class Task {
     this.hasWallTimersLeft = this.timers.some((timers) => timers.next('wall') <= this.wallTimers)
   }
 
-  /** When `advance` may have something to do, if no record comes before: the task can sleep until then. Infinity: never. */
+  /** Returns the time until which the task can sleep if no record arrives, or Infinity. */
   wakeAt(): number {
     return Math.min(
       this.pending.next,
@@ -158,8 +167,9 @@ export class Task {
   }
 
   /**
-   * The markers that have to be written to all partitions of the repartition topics, after the records that were sent before. Poll often, such as every 200 ms:
-   * without records there are none, because event time advances by itself downstream of an idle task.
+   * Returns the markers to write to every partition of the repartition topics, after the records already sent. Poll it
+   * often, such as every 200 ms. An idle task produces no new markers, because event time advances by itself
+   * downstream.
    */
   takeMarkers(): { readonly topic: string; readonly marker: Marker }[] {
     return this.sinks.flatMap(({ role, name, topic }) => {
@@ -168,7 +178,8 @@ export class Task {
       if (role === 'topic' || reached === undefined) return []
       const { isIdle, next } = reached
       const time = finite(reached.time)
-      // Downstream tasks expect records from a new task anyway. In an earlier run it may have reported that it is idle.
+      // A task's first run needs no initial marker, because downstream tasks assume that it is active. A later run
+      // does, since the task may have reported itself idle before.
       if (last === undefined && time === null && !isIdle && !this.hasRun) return []
       const marker = { from: this.id, time, isIdle, ...(isIdle && next < Infinity ? { next } : {}) }
       if (JSON.stringify(marker) === last) return []
@@ -178,7 +189,7 @@ export class Task {
     })
   }
 
-  /** Whether timers or a job had to pause. They come before the next record. */
+  /** Whether timers or a job have paused. They must finish before the next record is processed. */
   get hasDue(): boolean {
     for (const timers of this.timers) if (timers.isDue || timers.next('wall') <= this.wallTimers) return true
     return this.jobs.isBlocking
@@ -196,7 +207,10 @@ export class Task {
     this.hasEnded = true
   }
 
-  /** Takes the changes since the last commit. Only when the task is settled. Throws `UnstorableError`. */
+  /**
+   * Returns and clears the changes since the last commit. No asynchronous rows may be pending. Throws
+   * `UnstorableError`.
+   */
   commit(): TaskCommit {
     if (this.pending.count > 0) throw new Error(`task ${this.id} has ${this.pending.count} rows in asynchronous steps`)
     for (const timers of this.timers) timers.commit()
@@ -207,13 +221,13 @@ export class Task {
     }
   }
 
-  /** The database has the changes of the last commit, and the offsets are committed. */
+  /** Called once the offsets are committed and the database has the changes of the last commit. */
   written(): void {
     for (const store of this.stores.values()) store.trim()
     for (const timers of this.timers) timers.written()
   }
 
-  /** The database was changed externally. */
+  /** Drops all cached state, after the database was changed externally. */
   forget(): void {
     for (const store of this.stores.values()) store.forget()
   }
@@ -255,7 +269,7 @@ export class Task {
 
   private step(node: StepNode, receivers: Receivers, options: TaskOptions): Receive {
     const { errors, host, jobs } = this
-    // A step without a watermark of its own uses nothing that depends on it.
+    // Some steps have no watermark of their own. The cast is safe, because those steps never use it.
     const watermark = this.watermarks.get(node.name) as StepWatermark
     const counters = this.stepCounters[node.name] ?? {}
     const gracePeriods = Object.hasOwn(options.gracePeriods ?? {}, node.name)
@@ -334,7 +348,7 @@ export class Task {
     return row === null || isIdle || source.watermark.time > time
   }
 
-  /** Advances the steps in topological order. If the timers of one pause, those of the later ones wait for them. */
+  /** Advances the steps in topological order. If one step's timers pause, the timers of later steps wait too. */
   private moveTime(): void {
     if (this.fanOut.isPaused) return
     let timed = 0
@@ -348,7 +362,10 @@ export class Task {
     }
   }
 
-  /** By source. The first one also has the times of steps that have advanced without an idle source, except stateless ones, whose names change between versions. */
+  /**
+   * Returns the watermarks to commit, keyed by source. The first source also carries the watermarks of steps that have
+   * moved ahead of an idle source. Stateless steps are omitted, because their names change between versions.
+   */
   private reachedTimes(): TaskCommit['times'] {
     const steps = this.timers.map(
       ({ node, watermark }) => [node.name + STEP_SUFFIX, [watermark.snapshot(), null]] as const,
@@ -388,7 +405,10 @@ export class Task {
     }
   }
 
-  /** No call into the task is active when an asynchronous step has a result, so `settled` reports what the host throws. */
+  /**
+   * Runs the continuation of an asynchronous step. There is no caller to throw to, so `settled` reports any error from
+   * the host.
+   */
   private outsideOfCalls(run: () => void): void {
     try {
       this.errors.call(run)

@@ -3,16 +3,16 @@ import type { Job, Jobs } from './jobs.ts'
 import type { KeyScan } from './key-scan.ts'
 import type { PartKey } from './keys.ts'
 
-/** Timers of one second are stored in one list. */
+/** Timers that are due in the same second are stored in one list. */
 export const BUCKET_MS = 1000
 
-/** No list begins at or beyond this time or its negative. It is the highest double that fits into a key. */
+/** The exclusive bound for the absolute start time of a bucket: the largest double that fits in a key. */
 export const BUCKET_LIMIT = 2 ** 63 - 1024
 
 /** At most this many pages of buckets are in memory. */
 const MAX_PAGES = 4
 
-/** The seconds for which one clock has timers, in order. Only the next few hundred are in memory. */
+/** The ordered one-second buckets in which a clock has timers. Only the next few hundred are kept in memory. */
 export class TimerBuckets {
   private readonly clock: string
   private readonly scan: KeyScan<PartKey<string>>
@@ -30,12 +30,12 @@ export class TimerBuckets {
     jobs.load(this.load())
   }
 
-  /** No bucket begins before this time. */
+  /** A lower bound for the start of the next bucket. */
   get next(): number {
     return Math.min(this.heap.peek() ?? Infinity, this.horizon)
   }
 
-  /** Takes the first bucket. It returns undefined while that is being read from the database. */
+  /** Removes and returns the first bucket, or returns undefined while it is being read from the database. */
   take(): number | undefined {
     if (this.next >= this.horizon) return undefined
     const bucket = this.heap.pop() as number
@@ -44,7 +44,10 @@ export class TimerBuckets {
     return bucket
   }
 
-  /** Notes a bucket that is in the store. The page that is being read may lack it. */
+  /**
+   * Registers a stored bucket. During a load this includes buckets beyond the horizon, since the page being read may
+   * miss them.
+   */
   add(bucket: number): void {
     if ((bucket >= this.horizon && !this.isLoading) || this.known.has(bucket)) return
     this.known.add(bucket)
@@ -64,7 +67,7 @@ export class TimerBuckets {
     while (this.isLow) {
       const from = this.horizon
       const uncommitted = scan.uncommitted().filter(({ key, start }) => key === clock && start >= from)
-      // In byte order, the times before 1970 follow all others.
+      // Times before 1970 are scanned separately, because their bytes sort after all others.
       const page = yield* scan.page(keyAt(from), keyAt(from < 0 ? -1 : BUCKET_LIMIT))
       const last = page[scan.pageSize - 1]
       const horizon = last === undefined ? (from < 0 ? 0 : Infinity) : last.start + BUCKET_MS

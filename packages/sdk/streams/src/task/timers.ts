@@ -8,10 +8,10 @@ import type { Store, StoreSpec } from './store.ts'
 import { BUCKET_MS, TimerBuckets } from './timer-buckets.ts'
 
 /**
- * Keys of the lists. A step can have timers of all clocks in one store.
+ * The clock that fires a timer. It is also the key of the timer lists, so one store can hold timers of all clocks.
  *
- * - `event`: the step's watermark, or the clock while its inputs are idle. For emitting results.
- * - `records`: the watermark alone. For deleting state.
+ * - `event`: the step's watermark, or the clock while its inputs are idle. Used to emit results.
+ * - `records`: the watermark alone. Used to delete state.
  * - `wall`: the wall clock.
  */
 export type TimerClock = 'event' | 'records' | 'wall'
@@ -24,9 +24,9 @@ export type OnTimer = (time: number, key: unknown, mark: number) => void
  * step checks its own state to see whether anything is due.
  */
 export interface Timers {
-  /** `mark` is for the step: an integer below 256, by default 0. */
+  /** Sets a timer. `mark` is an integer below 256 (default 0) that is passed back to the step when the timer fires. */
   set(time: number, key: unknown, mark?: number): void
-  /** The timer is not needed any more. It may fire nevertheless. */
+  /** Cancels a timer on a best-effort basis. It may still fire. */
   forget(time: number, key: unknown): void
 }
 
@@ -37,11 +37,13 @@ export function timerStore(name: string, key: Format<unknown>): StoreSpec {
 
 export type TimerStore = Store<PartKey<string>, Chunk<unknown>>
 
-/** The position in one part of a list whose second has come. It is also the key of that part. */
+/**
+ * Tracks progress through one part of a timer list that has become due. It also serves as the store key of that part.
+ */
 interface Cursor extends PartKey<string> {
-  /** No timer that is left in the part is due before this time. */
+  /** A lower bound for the time of the part's remaining timers. */
   time: number
-  /** These have a bit for each of the first and the last 32 items, which is set when the item has fired. */
+  /** Bit masks of the items that have fired: `low` for the first 32, and `high` for the last 32. */
   low: number
   high: number
   /** The index in the heap, or -1. */
@@ -49,9 +51,8 @@ interface Cursor extends PartKey<string> {
 }
 
 interface OpenBucket {
-  /** The cursors by part. */
   readonly cursors: (Cursor | undefined)[]
-  /** How many of them are in the heap. */
+  /** The number of this bucket's cursors that are in the heap. */
   active: number
 }
 
@@ -66,8 +67,8 @@ export interface TimerQueueDeps {
 }
 
 /**
- * The timers of one step and one clock. They stay in the store, in lists of a second each. The list of the current
- * second has a cursor in memory for each part of 64 timers, and a part is deleted when all of them have fired.
+ * The timers of one step and one clock, stored in one list per second. For the current second, memory holds only a
+ * cursor for each part of 64 timers. A part is deleted once all of its timers have fired.
  */
 export class TimerQueue implements Timers {
   private readonly clock: TimerClock
@@ -83,7 +84,9 @@ export class TimerQueue implements Timers {
     (a, b) => a.time - b.time || a.part - b.part,
     (cursor, index) => void (cursor.index = index),
   )
-  /** The time whose timers fire now, and their keys with their marks. */
+  /**
+   * The time of the timers that are now firing, followed by the keys and marks that have already fired at that time.
+   */
   private firing = -Infinity
   private readonly fired = new Set<string>()
 
@@ -119,7 +122,7 @@ export class TimerQueue implements Timers {
 
   /** Calls `onTimer` for all timers up to `now`, in timestamp order, and once for each time, key and mark. */
   fire(now: number): void {
-    // A timer that was set since the last call is a new one, even if its time is the same.
+    // Reset duplicate detection: a timer set since the last call must fire, even if it has the same time.
     this.firing = -Infinity
     while (this.next <= now) {
       const cursor = this.cursors.peek()

@@ -12,16 +12,15 @@ export interface TopicLimits {
   readonly refusedTimes?: ReadonlySet<number>
 }
 
-/** The size limit is that of a request. */
+/** No topic limits apply, apart from the maximum request size. */
 export const NO_LIMITS: TopicLimits = { maxBytes: 100e6, isCompacted: false, beforeMs: Infinity, afterMs: Infinity }
 
-/** A producer writes the timestamps of a batch as deltas, and larger ones would be rounded. */
+/** The largest supported timestamp. Batches store timestamps as deltas, and larger deltas would lose precision. */
 const LAST_TIMESTAMP = 2 ** 52
 
-/** A topic would reject a record. */
+/** Thrown for a record that its topic would reject. */
 export class RefusedError extends RangeError {}
 
-/** The content of a record. */
 export interface RecordContent {
   readonly key: Uint8Array | null
   readonly value: Uint8Array | null
@@ -78,10 +77,15 @@ function lengthBytes(length: number): number {
   return Math.ceil((33 - Math.clz32(length)) / 7)
 }
 
-/** Holds the event time of a record in an internal topic, if its timestamp cannot. It is the first header. */
+/**
+ * The header that carries a record's event time when an internal topic would not accept it as a timestamp. It is always
+ * the first header.
+ */
 const OWN_TIME = 'millrace-early'
 
-/** The record for an internal topic, which must preserve any event time, whatever timestamps it accepts. */
+/**
+ * Prepares a record for an internal topic. If the topic would reject its timestamp, the event time moves into a header.
+ */
 export function withAnyTime<R extends RecordContent>(record: R, limits: TopicLimits, now: number): R {
   const { timestamp: time, headers } = record
   const isRefused = timeRefusal(limits, time, now) !== null

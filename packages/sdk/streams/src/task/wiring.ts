@@ -8,7 +8,7 @@ import type { TaskOptions } from './task-options.ts'
 
 export type Receivers = ReadonlyMap<string, Receive>
 
-/** The suffix of a step's name among the committed watermarks of a source. */
+/** The suffix that marks a step's entry among the committed watermarks of a source. */
 export const STEP_SUFFIX = ' @'
 
 /** These steps neither hold a row back nor look at the time, so they pass the watermark of their input on as it is. */
@@ -36,7 +36,8 @@ export function stepWatermarks(
   const passed = new Map<string, Watermark>(sources.map(({ node, watermark }) => [node.name, watermark]))
   const stored = Object.assign({}, ...Object.values(times)) as ChannelTimes
   const steps = new Map<string, StepWatermark>()
-  // The clock must not expire a value that the backlog of another input still has to look up, or emit a result that looks up a value in that backlog.
+  // Limit the clock while an input has a backlog. Otherwise it could expire a value that the backlog still needs, or
+  // emit a result whose lookup depends on unread records.
   const lookingUp = upstreamOfLookups(subTopology)
   const backlogTime = (): number => Math.min(...sources.map((source) => source.backlogTime))
   for (const node of subTopology.nodes) {
@@ -63,7 +64,7 @@ export function forwarder({ nodes }: SubTopology, from: Input, receivers: Receiv
   if (targets.length === 1) return (row) => first.receive(row, first.input)
   const last = targets.length - 1
   return (row) => {
-    // A function may mutate its value, which the other steps share.
+    // All but the last target receive a copy, because a user function may mutate the value.
     for (const [at, { receive, input }] of targets.entries()) receive(at < last ? row.copy() : row, input)
   }
 }

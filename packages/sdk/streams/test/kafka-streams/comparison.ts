@@ -1,4 +1,4 @@
-// Compares what the library makes of recorded records with what Kafka Streams has made of them.
+// Compares this library's results with the recorded results of Kafka Streams for the same input.
 import { testDriver } from '@millrace/streams'
 import { topology } from './topologies.ts'
 
@@ -10,11 +10,11 @@ export interface Recording {
 type Result = readonly [key: string, value: string | null, time: number]
 
 interface Rule {
-  /** The form in which the results are equal. */
+  /** Normalizes results for comparison. */
   readonly form: (results: readonly Result[]) => readonly string[]
   /** Leaves out results that only Kafka Streams has. docs/streams/from-kafka-streams.md has the reasons. */
   readonly without?: (results: readonly Result[], records: Recording['in']) => readonly Result[]
-  /** Leaves out results that differ on purpose, of both. docs/streams/from-kafka-streams.md has the reasons. */
+  /** Removes results that differ by design from both sides. docs/streams/from-kafka-streams.md gives the reasons. */
   readonly except?: (results: readonly Result[], records: Recording['in']) => readonly Result[]
 }
 
@@ -41,7 +41,8 @@ function windowOf([name]: Result): { readonly key: string; readonly start: numbe
 }
 
 /**
- * When a late record joins a session whose own time is over, Kafka Streams does not take back the earlier result of that session. It lies within the new one.
+ * Removes session results that lie within a larger session. Kafka Streams does not retract the result of an ended
+ * session when a late record merges it into another.
  */
 function withoutStaleSessions(results: readonly Result[]): Result[] {
   const sessions = latest(results).map((result) => ({ result, ...windowOf(result) }))
@@ -60,8 +61,9 @@ const SLIDE_MS = 10_000
 const GRACE_MS = 30_000
 
 /**
- * A late record can belong to a sliding window that is open after the one that ends with it has closed. Ours counts it there. Kafka Streams makes the windows of later
- * records without it, and none that begins right after it.
+ * Removes the sliding windows affected by a partly late record, whose own window has closed while later ones are open.
+ * Millrace counts it in the open windows. Kafka Streams omits it there, and creates no window that starts right after
+ * it.
  */
 function withoutHalfLate(results: readonly Result[], records: Recording['in']): Result[] {
   let latest = -Infinity
@@ -81,8 +83,8 @@ function withoutHalfLate(results: readonly Result[], records: Recording['in']): 
 const WITHIN_MS = 3000
 
 /**
- * Kafka Streams gives up a record that is out of order at once, whatever the grace period is. If its partner comes later, there are two results. Ours waits for
- * the partner.
+ * Removes premature unmatched results. Kafka Streams emits an out-of-order record as unmatched immediately, ignoring
+ * the grace period, and again when its match arrives. Millrace waits for the match.
  */
 function withoutPremature(results: readonly Result[], records: Recording['in']): Result[] {
   const times = timesBy(records, ([topic, key]) => `${topic} ${key}`)
@@ -94,7 +96,7 @@ function withoutPremature(results: readonly Result[], records: Recording['in']):
   })
 }
 
-/** The times of records in their order, by what `nameOf` returns. */
+/** Returns the sorted record timestamps, grouped by `nameOf`. */
 function timesBy(
   records: Recording['in'],
   nameOf: (record: Recording['in'][number]) => string,
@@ -114,7 +116,7 @@ function firstFrom(sorted: readonly number[], min: number): number {
   return low
 }
 
-/** By topology. */
+/** The comparison rule for each topology. */
 export const RULES: Readonly<Record<string, Rule>> = {
   count: each,
   're-keyed sum': each,
@@ -132,7 +134,7 @@ export const RULES: Readonly<Record<string, Rule>> = {
   'outer join': { ...anyOrder, without: withoutPremature },
 }
 
-/** The results of both, in the form in which they must be equal. */
+/** Returns the results of Millrace and of Kafka Streams, normalized for comparison. */
 export function compare(
   name: string,
   recording: Recording,

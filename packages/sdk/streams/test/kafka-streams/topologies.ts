@@ -44,7 +44,7 @@ function outerJoin(kind: 'left' | 'outer'): Start {
   }
 }
 
-/** Null is written as no value. */
+/** A text format that encodes null as a zero byte. */
 const NULLABLE: Format<string | null> = {
   encode: (value) => text.encode(value ?? '\u0000'),
   decode: (bytes) => (bytes[0] === 0 ? null : text.decode(bytes)),

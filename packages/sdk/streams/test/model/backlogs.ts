@@ -1,4 +1,5 @@
-// Programs whose results depend on the order of records, timers and expiry. Each runs live, with outages and as a backfill, and must equal plain code.
+// Programs whose results depend on the order of records, timers and expiry. Each runs live, with outages and as a
+// backfill, and must match a reference implementation.
 import { json } from '@millrace/client'
 import { collect, type Stream, streams, type Table } from '@millrace/streams'
 import type { Topology } from '../../src/graph/topology.ts'
@@ -13,9 +14,9 @@ type Ids = Stream<string, number>
 type Sides = Readonly<Record<'left' | 'right', readonly Arrival[]>>
 
 interface Program {
-  /** By topic: the range of minutes by which its records are delayed. Default: none. */
+  /** The range of each topic's record delays, in minutes. Default: no delay. */
   readonly delays?: Readonly<Record<keyof Sides, readonly [number, number]>>
-  /** How old its backfill is, if not random. After a day, an input that has ended counts as lagging. */
+  /** The age of the backfill, random by default. An input that ended more than a day ago counts as lagging. */
   readonly backfillHours?: number
   readonly build: (read: (...topics: string[]) => Ids, version: number) => { to(topic: string): unknown }
   readonly expected: (sides: Sides) => string[]
@@ -23,7 +24,7 @@ interface Program {
 
 const pair = (left: unknown, right: unknown): string => JSON.stringify([left, right])
 
-/** Each left record with the right one that was valid at its time. */
+/** Pairs each left record with the right record that was valid at its time. */
 function validPairs({ left, right }: Sides, ttl = Infinity): string[] {
   const versions = right.toSorted((a, b) => a.timestamp - b.timestamp)
   return left.map(({ key, value, timestamp }) => {
@@ -181,7 +182,10 @@ function topology({ build }: Program, version: number): Topology {
   return app.topology()
 }
 
-/** How the results for a seed differ from plain code; empty if they do not. With `pinned`, a seed keeps its program when others are added. */
+/**
+ * Returns the differences between a seed's results and the reference. `pinned` fixes the program, so that adding
+ * programs does not change what the seed tests.
+ */
 export async function backlogFaults(seed: number, pinned?: ProgramName): Promise<string[]> {
   const random = new Random(seed + 0.75)
   const drawn = random.pick(Object.keys(PROGRAMS) as ProgramName[])

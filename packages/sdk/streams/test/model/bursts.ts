@@ -9,7 +9,9 @@ import { SteppedTask } from './stepped-task.ts'
 const NOW = Date.UTC(2026, 0)
 const MAX_STEPS = 1000
 
-/** Hundreds of results become ready together, behind one slow call or because all calls complete at once. */
+/**
+ * Checks a burst of hundreds of asynchronous results, which either queue behind one slow call or all complete at once.
+ */
 export async function resultBurstFaults(seed: number): Promise<string[]> {
   const random = new Random(seed)
   const [count, ordered, slow] = [random.int(500, 1200), random.chance(0.5), Promise.withResolvers<void>()]
@@ -34,7 +36,7 @@ export async function resultBurstFaults(seed: number): Promise<string[]> {
   return failed
 }
 
-/** Small records create large stored values. */
+/** Checks that commits stay small when small records create large stored values. */
 export async function largeValueFaults(seed: number): Promise<string[]> {
   const random = new Random(seed)
   const value = 'x'.repeat(random.int(50_000, 150_000))
@@ -60,7 +62,7 @@ interface StartedTask {
   readonly send: (count: number) => void
 }
 
-/** The commit interval of the task never ends. */
+/** Starts a task whose commit interval never elapses. */
 function startTask(app: App, random: Random): StartedTask {
   const [topology, clock] = [app.topology(), { now: () => NOW }]
   const topics = new MemoryTopics(clock, { random })

@@ -8,14 +8,20 @@ import { Relations } from './relations.ts'
 import { randomWindow } from './windows.ts'
 import { type Arrival, type Deployment, type Disturbance, type Outcome, Timeline } from './timeline.ts'
 
-// The result of a program does not depend on when it ran. A seed makes a program, its input and what disturbs it; each runs three times.
-// With failures, its functions throw and its topics refuse records, and the result is the same without what has failed.
+// Checks that a program's results do not depend on when it runs. A seed generates a program, its input and its
+// disturbances, and each case runs three times.
+//
+// With failure injection, functions throw and topics reject records. The results must then be the same, minus the
+// failed records.
 
 export const START = Date.UTC(2026, 0, 1)
 const MINUTE = 60_000
 export const HOUR = 3_600_000
 
-/** How the records of the topic `out` are compared: all of them, or the last one of each key and window. */
+/**
+ * A random program and its reference model. `kind` says whether to compare all records of the topic `out`, or only the
+ * last of each key and window.
+ */
 export interface Program {
   readonly text: string
   readonly app: App
@@ -58,11 +64,11 @@ export function timeCase(seed: number): Case {
   const extraLateMs = (): number => random.pick([0, 0, 5 * MINUTE, 3 * HOUR])
   const version = (number: number): Program => {
     const app = streams('model')
-    // This renumbers the sub-topologies.
+    // An unrelated stream renumbers the sub-topologies.
     if (random.chance(0.5)) app.stream('unrelated').to('copies')
     const shape = { lateMs, steps, extraLateMs, variesTime: true, isRevised: random.chance(0.5) }
     const program = programOf(new Flows(app, new Random(seed), shape))
-    // This merges them, until a later version splits them again.
+    // Reading several topics as one stream merges their sub-topologies, until a later version splits them again.
     if (random.chance(0.5))
       app
         .stream(
@@ -73,7 +79,7 @@ export function timeCase(seed: number): Case {
     if (number > 1) app.table('added-table')
     return program
   }
-  // Each stream was written by a loader whose clock is ahead by its own amount.
+  // Give the producer of each topic its own clock skew.
   const skews = new Map(['s0', 's1', 'versions'].map((topic) => [topic, random.pick([0, MINUTE, 20 * HOUR])]))
   const arrivals = arrivalsOf(random, lateMs).map((one) => ({
     ...one,
@@ -119,7 +125,10 @@ export function programOf(flows: Flows): Program {
   }
 }
 
-/** Writes results of which some are large or have no key, and beside them records whose times are far from the clock. Returns those that the topic takes. */
+/**
+ * Writes results that the topic may reject: too large, without a key, or with a timestamp far from the clock. Returns a
+ * model of the accepted results.
+ */
 function refusable({ app, failures }: Flows, { stream, model }: Flow): Program['model'] {
   const [large, keyless, ahead, old] = [failures.flaw(), failures.flaw(), failures.flaw(), failures.flaw()]
   const { maxBytes, isCompacted, beforeMs, afterMs } = failures.out
@@ -146,7 +155,7 @@ function refusable({ app, failures }: Flows, { stream, model }: Flow): Program['
 
 export function arrivalsOf(random: Random, lateMs: number): Arrival[] {
   const value = (): Value => ({ u: `u${random.int(0, 2)}`, x: random.int(0, 9) })
-  // The table `t2` has its content before the streams begin.
+  // The table `t2` is filled before the streams start.
   const arrivals = ['a', 'b', 'u0', 'u1'].map((key, at): Arrival => {
     const now = START + at
     return { at: now, topic: 't2', key, value: value(), timestamp: now }
@@ -173,16 +182,21 @@ function disturbancesOf(random: Random, end: number): Disturbance[] {
     const from = random.int(START, end)
     const kind = random.pick(['stop', 'crash', 'slow'] as const)
     const worker = random.pick([0, 1, 'all'] as const)
-    // The other worker takes over what one has left behind.
+    // The outage of a single worker is short, because the other worker takes over its tasks.
     const longest = kind !== 'slow' && worker !== 'all' ? 5000 : random.pick([5000, 10 * MINUTE, 4 * HOUR])
     return { kind, worker, from, to: from + random.int(1, longest) }
   })
 }
 
-/** `once`: everything is there when the program begins. `live`: it runs all the time. `disturbed`: as `live`, with stops, crashes, slow functions and new versions. */
+/**
+ * The ways to run a case:
+ * - `once`: all input exists before the program starts.
+ * - `live`: the program runs while the input arrives.
+ * - `disturbed`: like `live`, with stops, crashes, slow functions and new versions.
+ */
 const RUNS = ['once', 'live', 'disturbed'] as const
 
-/** What is wrong in each run; empty if nothing is. */
+/** Runs a case in all three ways, and returns the problems found. */
 export async function faultsOf(one: Case, seed: number): Promise<string[]> {
   const { program, failures, arrivals, disturbances, deployments = [], backlogMs = 1 } = one
   const expected = rowsAsText(program.model(arrivals), program.kind)
@@ -249,7 +263,7 @@ export function differences(expected: readonly string[], found: readonly string[
   ]
 }
 
-/** What is in a list more often than in another one. */
+/** Returns `list` minus `others`, counting duplicates. */
 export function without(list: readonly string[], others: readonly string[]): string[] {
   const left = [...others]
   return list.filter((one) => {
@@ -259,7 +273,7 @@ export function without(list: readonly string[], others: readonly string[]): str
   })
 }
 
-/** Leaves out disturbances and records as long as something is wrong. */
+/** Shrinks a failing case by removing disturbances and records for as long as it still fails. */
 export async function shrunk(one: Case, seed: number): Promise<Case> {
   let best = one
   for (const part of ['disturbances', 'arrivals'] as const)

@@ -1,5 +1,6 @@
-// Records that are late or far ahead, and versions that change what a step does. Which late records count depends on when a task runs, so plain code
-// cannot compute the results. They are checked for the properties of docs/internals/streams-time.md instead.
+// Tests late and far-future records, and versions that change a step's settings. Which late records count depends on
+// timing, so there is no reference result. The results are checked against the properties in
+// docs/internals/streams-time.md instead.
 import { json } from '@millrace/client'
 import { collect, type Stream, streams, testDriver, type WindowOptions } from '@millrace/streams'
 import { HOUR, START, without } from './cases.ts'
@@ -29,7 +30,10 @@ interface Scenario {
   /** The value of a record is its index. */
   readonly arrivals: readonly Arrival[]
   readonly restarts: readonly Disturbance[]
-  /** The records that nothing may drop: they arrive at their event time, before any record with a later plausible one, in a topic that all versions read. */
+  /**
+   * The records that must never be dropped. Each arrives at its event time, before any plausible later record, in a
+   * topic that all versions read.
+   */
   readonly punctual: readonly number[]
 }
 
@@ -102,7 +106,7 @@ export function disorderScenario(seed: number): Scenario {
   return { window, isRekeyed, versions, arrivals, restarts, punctual }
 }
 
-/** No watermark and no clock can be further at this time. */
+/** Returns an upper bound for every watermark and clock at the time `now`. */
 function highestTime(arrivals: readonly Arrival[], now: number): number {
   const plausible = arrivals.filter(({ at, timestamp }) => at <= now && timestamp <= at + DAY)
   return Math.max(now, ...plausible.map(({ timestamp }) => timestamp))
@@ -151,7 +155,7 @@ function* windowFaults({ arrivals, punctual, window }: Scenario, results: readon
     if (result.step !== 'onClose') continue
     closed.add(name)
     if (highestTime(arrivals, result.writtenAt) < result.end) yield `a window closes before its end: ${name}`
-    // A late record can extend an open session into one that has closed.
+    // Skip sessions, because a late record can extend an open session until it overlaps a closed one.
     if ('session' in window) continue
     for (const id of punctual) {
       const { key, timestamp } = arrivals[id] as Arrival
@@ -161,7 +165,10 @@ function* windowFaults({ arrivals, punctual, window }: Scenario, results: readon
   }
 }
 
-/** With a change to `onChange`, the windows that are open have no result until their next record. */
+/**
+ * Reports on-time records that are missing from the results. Scenarios that switch to `onChange` are skipped, because
+ * their open windows emit nothing until the next record.
+ */
 function* droppedRecords({ versions, punctual }: Scenario, results: readonly Result[]): Generator<string> {
   if (versions.some(({ emit }, at) => emit === 'onChange' && versions[at - 1]?.emit === 'onClose')) return
   for (const id of punctual)
@@ -183,7 +190,10 @@ function* expiryFaults({ arrivals, punctual, versions }: Scenario, results: read
     if (writtenAt > addedAt && punctual.includes(ids.at(-1) ?? -1)) yield `a key never expires: ${key}`
 }
 
-/** The final results as far as they do not depend on late records, which also move the bounds of sliding windows and sessions. */
+/**
+ * Returns the final results that do not depend on late records. Late records can also move the bounds of sliding
+ * windows and sessions.
+ */
 function comparable({ window, versions, arrivals, punctual }: Scenario, results: readonly Result[]): string[] {
   const isRead = ({ topic }: Arrival): boolean => versions.some(({ topics }) => topics.includes(topic))
   const hasFixedBounds =
@@ -195,7 +205,10 @@ function comparable({ window, versions, arrivals, punctual }: Scenario, results:
   })
 }
 
-/** An old record expires no state of `process` or `toTable`, and a join calls no record unmatched that had its match. */
+/**
+ * Checks that old records do not expire the state of `process` or `toTable`, and that a join never reports a matched
+ * record as unmatched.
+ */
 function* oldRecordFaults({ arrivals, punctual }: Scenario): Generator<string> {
   const app = streams('old')
   const read = (topic: string) => app.stream(topic, { value: json<number>(), at: eventTime })

@@ -5,25 +5,27 @@ import type { Random } from './random.ts'
 
 const PLANNED = 'planned failure'
 const DAY = 86_400_000
-/** Of the topics that have a limit. */
+/** The size limit of the topics that have one. */
 const MAX_BYTES = 2000
 export const TOO_LARGE = 'x'.repeat(MAX_BYTES)
 
 const ANYTHING: TopicLimits = { maxBytes: Infinity, isCompacted: false, beforeMs: Infinity, afterMs: Infinity }
 
-/** For which values a function of a step fails. */
+/** Selects the values for which a step's function fails. */
 export interface Flaw {
   readonly hits: (value: Value) => boolean
-  /** Returns the value, or throws. */
+  /** Returns the value, or throws if it is one of the failing values. */
   readonly check: <V extends Value>(value: V) => V
 }
 
 /**
- * What goes wrong in a program that skips errors: functions throw, and topics refuse records. It has random numbers of its own, so a seed has the same steps with and without it.
- * Without any, nothing goes wrong.
+ * Injects failures into a program that skips errors: functions throw, and topics reject records.
+ *
+ * It has its own random generator, so a seed produces the same steps with and without failures. If no generator is
+ * given, nothing fails.
  */
 export class Failures {
-  /** Those of the topic `out`. */
+  /** The limits of the topic `out`. */
   readonly out: TopicLimits
   private readonly random: Random | null
   private readonly internal: TopicLimits
@@ -58,12 +60,14 @@ export class Failures {
     }
   }
 
-  /** What a program may add to the time of a timer. */
+  /** Returns a fraction of a millisecond for the program to add to a timer's time. */
   fraction(): number {
     return this.random?.pick([0, -0.5]) ?? 0
   }
 
-  /** An aggregate without a result, to which values with the flaw cannot be added. Whether they can be taken back is left to chance. */
+  /**
+   * Returns a dummy aggregate whose `add` throws for flawed values. Whether `remove` throws too is chosen at random.
+   */
   aggregate({ check }: Flaw): Required<Aggregate<Value, undefined, string>> {
     const refusesBoth = this.random?.chance(0.5) === true
     return {
@@ -86,7 +90,7 @@ export class Failures {
     return isLimited ? { ...this.internal, maxBytes: MAX_BYTES } : this.internal
   }
 
-  /** Whether an error is one of those that were drawn. */
+  /** Whether an error message comes from an injected failure. */
   explains(message: string): boolean {
     return this.areDrawn && [PLANNED, 'the record for', 'the value in the state'].some((one) => message.includes(one))
   }

@@ -6,7 +6,7 @@ import type { Random } from './random.ts'
 import { randomWindow } from './windows.ts'
 import { type Arrival, eventTime } from './timeline.ts'
 
-/** A stream of the library, and what it must contain. */
+/** A real stream, paired with a model of its expected content. */
 export interface Flow {
   readonly text: string
   readonly stream: Stream<string, Value>
@@ -16,18 +16,17 @@ export interface Flow {
 }
 
 export interface Shape {
-  /** How much later than others records can arrive. */
+  /** How far out of order records can arrive. */
   readonly lateMs: number
-  /** Returns by how much the `late` of the next step is longer than that. Default: 0. */
+  /** Returns how much the next step's grace period exceeds `lateMs`. Default: 0. */
   readonly extraLateMs?: () => number
   readonly steps: number
-  /** Default: none. */
   readonly failures?: Failures
   /** Whether event times come from `at`, and some versions of `asOf` from a window. */
   readonly variesTime?: boolean
   /** Whether this is a version with further stateless steps and another `keep`. */
   readonly isRevised?: boolean
-  /** It draws the steps that are followed by `mapAsync`. Default: none is. */
+  /** Chooses the steps that are followed by `mapAsync`. If omitted, there are no asynchronous steps. */
   readonly calls?: Random | undefined
 }
 
@@ -49,10 +48,10 @@ export class Flows {
   readonly shape: Shape
   readonly app: App
   readonly failures: Failures
-  /** How many are left. */
+  /** The number of steps left to add. */
   steps: number
   private names = 0
-  /** A topic can be only one table. */
+  /** The table of each topic, cached because a topic can be declared as a table only once. */
   private readonly tables = new Map<string, Table<string, Value>>()
 
   constructor(app: App, random: Random, shape: Shape) {
@@ -120,7 +119,7 @@ export class Flows {
       () => this.joinedFlow(before),
       () => this.lookedUp(before),
       () => this.asOf(before),
-      // A timer that each record moves depends on the order of the records, which may change behind `keyBy`.
+      // Timers need ordered input, because each record reschedules them. `keyBy` may reorder records.
       () => (isOrdered ? this.timers(before) : this.windowed(before)),
     ])
     return add()
@@ -211,7 +210,7 @@ export class Flows {
 
   private lookedUp(before: Flow): Flow {
     const { stream, model, text } = before
-    // The content of `t2` never changes while there are records of streams.
+    // `t2` does not change once stream records arrive, so lookups do not depend on timing.
     const table = this.tableOf('t2')
     const merge = (left: Value, right: Value | null): Value => ({ u: left.u, x: 10 * left.x + (right?.x ?? -1) })
     return {
@@ -239,13 +238,13 @@ export class Flows {
           .map(({ s }): Value => ({ u: 'u0', x: s }))
       : this.read(['versions'])
     const keep = this.shape.isRevised === true ? '20d' : '30d'
-    // Behind an internal topic, versions come after records that are newer.
+    // Versions that pass through a repartition topic can arrive after newer records.
     const isBehind = this.shape.variesTime === true ? this.random.chance(0.3) : this.names % 2 === 1
     const versions = isBehind ? topic.keyBy((_, { key }) => key) : topic
     const merge = (left: Value, right: Value | null): Value => ({ u: left.u, x: 10 * left.x + (right?.x ?? -1) })
     return {
       ...before,
-      // Event time waits for the versions, too, and so do timers.
+      // The watermark also waits for the versions, which delays timers.
       isOrdered: false,
       text: `${text}.asOf(versions${isDelayed ? '.window' : ''}${isBehind ? '.keyBy(key)' : ''})`,
       stream: stream.asOf(stepName, versions, { keep, kind: 'left' }, merge),
@@ -266,7 +265,8 @@ export class Flows {
     const { stream, model, text } = before
     // Counts the records of a key until none has come for a minute.
     const stepName = this.name()
-    // Behind an internal topic the records of a key keep their order, but event time comes after those of a commit.
+    // A repartition topic preserves the order of a key's records, but advances the watermark only after all records of
+    // a commit.
     const isBehind = this.names % 2 === 1
     const ordered = isBehind ? stream.keyBy((_, { key }) => key) : stream
     const [ofRecord, ofTimer] = [this.failures.flaw(), this.failures.flaw()]

@@ -1,4 +1,4 @@
-// What streams and tables must contain, in plain code over the whole input, which knows nothing of the time of processing.
+// The reference model of streams and tables. It is computed over the whole input, independently of processing time.
 import type { Arrival } from './timeline.ts'
 
 /** The values of all streams and tables. */
@@ -39,7 +39,6 @@ export interface Frame extends Totals {
   key: string
   start: number
   end: number
-  /** Time of the result. */
   at: number
 }
 

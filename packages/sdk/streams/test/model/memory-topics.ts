@@ -19,10 +19,10 @@ interface ReadOptions {
   readonly assign: readonly [TopicPartition & { readonly from: { readonly offset: number } }]
 }
 
-/** A double of the brokers: the partitions of all topics, and the offsets of one group. */
+/** A fake cluster that holds the partitions of all topics and the offsets of one group. */
 export class MemoryTopics {
   inputPartitions = PARTITIONS
-  /** The most responses of foreign-key joins that one commit has had. */
+  /** The largest number of foreign-key join responses in a single commit. */
   largestCommit = 0
   /** All commits of offsets, the oldest first. */
   private commits: NewOffset[] = []
@@ -69,7 +69,7 @@ export class MemoryTopics {
     return written
   }
 
-  /** It throws if a topic rejects a record. */
+  /** Applies a commit, or throws if a topic rejects a record. */
   commit({ records, changes, offsets }: Commit): Written[] {
     const all = [...records, ...changes.flat()]
     for (const record of all) this.validate(record)
@@ -79,7 +79,7 @@ export class MemoryTopics {
     return all.map((record) => this.append(record))
   }
 
-  /** Leaves the last commit as a crash does without transactions: with its results and some of its changes. */
+  /** Simulates a crash during the last commit without transactions: only its results and some of its changes remain. */
   interrupt({ changes, offsets }: Commit): void {
     const { random } = this.options
     this.commits = this.commits.filter((one) => !offsets.includes(one))
@@ -91,7 +91,7 @@ export class MemoryTopics {
     for (const { topic, partition = 0 } of [...lost, ...unsent].flat()) this.log({ topic, partition }).pop()
   }
 
-  /** Returns what a task uses of a client. A consumer at the end gets new records at the next `deliver`. */
+  /** Returns a fake client for a task. A consumer that has caught up receives new records at the next `deliver`. */
   connect(): { readonly client: Client; readonly deliver: () => void } {
     const waiting = new Map<() => void, () => boolean>()
     const consumer = ({ assign: [at] }: ReadOptions): object => {

@@ -1,4 +1,5 @@
-// A real worker on a real cluster, whose topics refuse some records. It writes exactly the others, reports each that has failed, and never stops.
+// Runs a real worker on a cluster whose topics reject some records. The worker must write all other records, report
+// each failure, and keep running.
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -28,7 +29,7 @@ const LENIENT = {
   'message.timestamp.after.max.ms': `${100 * DAY}`,
   'message.timestamp.before.max.ms': `${100 * DAY}`,
 }
-/** The setting by which a topic refuses each flaw. */
+/** The topic setting that rejects each kind of flawed record. */
 const STRICT = {
   large: ['max.message.bytes', `${MAX_BYTES}`],
   keyless: ['cleanup.policy', 'compact'],
@@ -81,7 +82,7 @@ function programOf(name: string, shape: Shape, polls: Polls): App {
   return app
 }
 
-/** Each shape hands on each order once. */
+/** Builds a pipeline of the given shape. Every shape forwards each order exactly once. */
 function shaped(orders: Stream<string, Order>, shape: Shape): Stream<string, Order> {
   if (shape === 'repartition') return orders.repartition('step')
   if (shape === 'table') return orders.toTable('step').changes() as Stream<string, Order>
@@ -101,7 +102,7 @@ function shaped(orders: Stream<string, Order>, shape: Shape): Stream<string, Ord
   })
 }
 
-/** Timers begin the next call before the last one has answered. */
+/** Builds a pipeline whose timers start the next call before the previous one has completed. */
 function poll(orders: Stream<string, Order>, polls: Polls): Stream<string, number> {
   return orders
     .filter(({ id }) => id < 0)
@@ -115,7 +116,7 @@ function poll(orders: Stream<string, Order>, polls: Polls): Stream<string, numbe
     .mapAsync((count) => sleep(150, count))
 }
 
-/** What is wrong with the run of a seed; empty if nothing is. Seeds take the shapes in turn. */
+/** Runs a seed, and returns the problems found. Consecutive seeds cycle through the shapes. */
 export async function faultsOnCluster(cluster: TestCluster, seed: number, timeoutMs = 90_000): Promise<string[]> {
   const random = new Random(seed)
   const name = `refusals${seed}`
@@ -151,12 +152,12 @@ export async function faultsOnCluster(cluster: TestCluster, seed: number, timeou
     await until(() => (shape !== 'polling' || polls.count > 2 ? null : 'no timer fires'))
     await send(cluster, name, orders)
     const out = settings.get(`${name}-out`)?.[1] ?? {}
-    // Internal topics keep any time, but not any size.
+    // Internal topics preserve any timestamp, so they reject only oversized records.
     const isLost = (order: Order): boolean => internal !== undefined && order.flaw === 'large' && refuses(inner, order)
     const good = orders.filter((order) => order.flaw !== 'throws' && !refuses(out, order) && !isLost(order))
     const letters = onError === 'skip' ? 0 : orders.length - good.length
     const mayRepeat = guarantee === 'atLeastOnce'
-    // Without a transaction, a result is written before a changelog with new settings refuses its state.
+    // Without transactions, a result may already be written when the reconfigured changelog rejects its state.
     const unsure = mayRepeat && internal?.kind === 'changelog' ? orders.filter(isLost) : []
     await until(() => difference(cluster, { name, good, unsure, letters, mayRepeat }))
     return []
@@ -178,7 +179,7 @@ async function send(cluster: TestCluster, name: string, orders: readonly Order[]
   await cluster.send(`${name}-in`, records)
 }
 
-/** Resolves when the broker has the settings. */
+/** Changes a topic's settings, and waits until the broker has applied them. */
 async function change({ client: { admin } }: TestCluster, topic: string, configs: Configs): Promise<void> {
   await admin.alterTopicConfigs(topic, configs)
   while ((await admin.topicConfigs(topic)).some(({ name, value }) => (configs[name] ?? value) !== value))
@@ -188,7 +189,7 @@ async function change({ client: { admin } }: TestCluster, topic: string, configs
 interface Expected {
   readonly name: string
   readonly good: readonly Order[]
-  /** These may have a result, or none. */
+  /** The orders that may or may not have a result. */
   readonly unsure: readonly Order[]
   readonly letters: number
   readonly mayRepeat: boolean

@@ -1,6 +1,6 @@
 import { SeededRandom } from '../../../../cluster/runtime/src/random.ts'
 
-/** Random choices that a seed repeats. */
+/** Random choices that are reproducible from a seed. */
 export class Random {
   private readonly random: SeededRandom
 
@@ -12,7 +12,7 @@ export class Random {
     return this.random.uint32() / 2 ** 32
   }
 
-  /** Both bounds are possible. */
+  /** Returns an integer from `from` to `to`, inclusive. */
   int(from: number, to: number): number {
     return from + Math.floor(this.next() * (to - from + 1))
   }

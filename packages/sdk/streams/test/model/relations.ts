@@ -4,12 +4,12 @@ import type { Flows } from './flows.ts'
 import { grouped, type Item, tableOf, totalsOf, type Value } from './items.ts'
 import type { Arrival } from './timeline.ts'
 
-/** A table of the library, and what it must contain. */
+/** A real table, paired with a model of its expected content. */
 export interface Relation {
   readonly text: string
   readonly table: Table<string, Value>
   readonly model: (input: readonly Arrival[]) => Map<string, Item>
-  /** Whether the times of values follow from the present content. */
+  /** Whether the model can predict the timestamps of values from the current content. */
   readonly hasTimes: boolean
 }
 
@@ -49,7 +49,10 @@ export class Relations {
     return add()
   }
 
-  /** The same content. A topic keeps the last result of a key for which a function has failed, but a group does not. */
+  /**
+   * Passes a table through `groupBy` on its own keys. This removes keys whose function has failed, for which an output
+   * topic would keep the last result.
+   */
   regrouped({ table, model, text }: Relation): Relation {
     const groups = table.groupBy((_, { key }) => key).aggregate(this.flows.name(), reversible)
     return {

@@ -16,8 +16,8 @@ interface Result {
 }
 
 /**
- * With `atLeastOnce`, records can come again after a crash, and count again. But the last result of a window has all of its records. Returns the windows of a random program for
- * which that is not so.
+ * Returns the windows of a random program whose last result is missing records. With `atLeastOnce`, a crash may make
+ * records count twice, but must never lose one.
  */
 export async function incompleteWindows(seed: number): Promise<string[]> {
   const random = new Random(seed)
@@ -31,7 +31,7 @@ export async function incompleteWindows(seed: number): Promise<string[]> {
   keyed.window(window.options).aggregate(flows.name(), aggregates, { emit: 'onClose' }).to('out')
   const arrivals = arrivalsOf(random, lateMs)
   const end = arrivals.at(-1)?.at ?? START
-  // A window gets records and closes in one commit only if they have waited for the task. So each outage is followed by another crash.
+  // Follow each outage with another crash. Only a backlog makes a window receive records and close in the same commit.
   const disturbances = arrivals
     .filter(() => random.chance(0.2))
     .flatMap(({ at }) => {
@@ -65,8 +65,8 @@ export async function incompleteWindows(seed: number): Promise<string[]> {
 }
 
 /**
- * Many rows refer to few, and crashes interrupt the fan-outs. With `atLeastOnce` they also leave partial commits. The
- * last result of each row must be right nevertheless, and no turn may do a whole fan-out.
+ * Tests a foreign-key join whose large fan-outs are interrupted by crashes, which with `atLeastOnce` also leave partial
+ * commits. Each row's last result must still be correct, and no single turn may do a whole fan-out.
  */
 export async function foreignKeyFaults(seed: number): Promise<string[]> {
   const random = new Random(seed)

@@ -15,7 +15,10 @@ const { values: options } = parseArgs({
 })
 const until = performance.now() + 1000 * Number(options.seconds)
 const first = options.seed === undefined ? randomInt(1, 2 ** 31) : Number(options.seed)
-/** A seed takes ten times as long on a real cluster. This is a prime number, so that all shapes have their turn. */
+/**
+ * Only every Nth seed runs on a real cluster, which takes ten times as long. N is prime, so that all shapes are
+ * covered.
+ */
 const ON_CLUSTER_EVERY = 37
 
 function report(seed: number, what: string, lines: readonly string[]): never {

@@ -89,7 +89,10 @@ export class SimulatedProgram {
     return program
   }
 
-  /** With `atLeastOnce`, results can repeat, and of the aggregates of a window only the last maximum is exact. */
+  /**
+   * Normalizes results for comparison. With `atLeastOnce`, results can repeat, and a window's final maximum is its only
+   * exact aggregate.
+   */
   private comparable(rows: readonly Row[]): string[] {
     const { kind, text } = this.program
     if (!this.mayRepeat) return rowsAsText(rows, kind)

@@ -26,7 +26,7 @@ export interface SteppingOptions extends TopicOptions {
 interface SteppedTaskDeps extends Pick<LoopDeps, 'topology' | 'subTopology' | 'partition' | 'counts' | 'gracePeriods'> {
   readonly topics: MemoryTopics
   readonly clock: { now(): number }
-  /** It receives the messages of all errors. */
+  /** Collects the messages of all errors. */
   readonly failed: string[]
 }
 
@@ -57,7 +57,7 @@ export class SteppedTask {
     return this.busyUntil > this.deps.clock.now() ? this.busyUntil : (this.running?.loop['task'].wakeAt() ?? Infinity)
   }
 
-  /** Gives the loop a turn, and resolves with whether it has done something. A slow one needs seconds per record. */
+  /** Runs one turn of the loop, and returns whether it did any work. With `isSlow`, each record takes seconds. */
   async step({ isSlow }: { readonly isSlow: boolean }): Promise<boolean> {
     const { random, stepsPerTurn = 40 } = this.options
     const now = this.deps.clock.now()
@@ -152,11 +152,11 @@ function errorLog(messages: string[]): Logger {
 
 /** A loop polls at least this often. */
 const STEP_MS = 1000
-/** A timer of this length follows a lookup of end offsets. */
+/** The delay of the timer that a task sets after fetching end offsets. */
 const SHORT_MS = 5
 const MAX_LOOKUPS = 3
 
-/** Its monotonic clock moves by a poll interval in each step, however far the wall clock has jumped. */
+/** A `World` whose monotonic clock advances by one poll interval per step, however far the wall clock jumps. */
 class SteppedWorld implements World {
   readonly disk = new MemoryDisk('disk').mount({ wait: async () => undefined })
   readonly wallMs: () => number
@@ -180,7 +180,7 @@ class SteppedWorld implements World {
     for (let round = 0; round < MAX_LOOKUPS; round++) {
       const short = [...this.timers].filter(({ ms }) => ms === SHORT_MS)
       if (short.length === 0) return
-      // This makes a commit due for what the lookup lets the task do.
+      // Advance the clock, so that the work that the end offset lookup unblocks is committed in this step.
       if (round === 0) this.ms += STEP_MS
       await this.fire(short)
     }
@@ -200,7 +200,7 @@ class SteppedWorld implements World {
     return timer
   }
 
-  /** Only a pending call has such a timer, and none outlasts its step. */
+  /** Fires only once. Interval timers are used only by pending calls, which all finish within a step. */
   every(ms: number, run: () => void): ClientTimer {
     return this.after(ms, run)
   }
@@ -215,7 +215,7 @@ class SteppedWorld implements World {
   }
 }
 
-/** Resolves when no promise job is left. */
+/** Resolves once the microtask queue is empty. */
 function settled(): Promise<void> {
   return new Promise((resolve) => process.nextTick(resolve))
 }

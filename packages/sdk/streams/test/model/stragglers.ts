@@ -5,7 +5,7 @@ import { collect, streams } from '@millrace/streams'
 import { startCluster, startWorker, stateFolder } from '../run/workers.ts'
 import { Random } from './random.ts'
 
-/** A call counts as missing after `polls` looks for it. */
+/** Runs a seed, and returns the problems found. An expected call counts as missing after `polls` checks. */
 export async function stragglerFaults(seed: number, polls = 1000): Promise<string[]> {
   const random = new Random(seed)
   await using cluster = await startCluster({ topics: { in: {} }, timeoutMs: 60_000 })
@@ -32,7 +32,7 @@ export async function stragglerFaults(seed: number, polls = 1000): Promise<strin
     const isComplete = (): boolean => calls === sent
     for (let left = polls; left > 0 && !isComplete(); left--) await sleep(30)
     if (!isComplete()) faults.push(`${calls} calls for ${sent} records`)
-    // A commit becomes due meanwhile.
+    // Wait long enough for a commit to become due.
     await sleep(100)
   }
   straggler.resolve()

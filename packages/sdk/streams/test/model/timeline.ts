@@ -10,7 +10,7 @@ import { countTasks } from '../../src/run/topics.ts'
 import { MemoryTopics, PARTITIONS, type Written } from './memory-topics.ts'
 import { SteppedTask, type SteppingOptions } from './stepped-task.ts'
 
-/** Some hundred are usual. */
+/** A guard against endless loops. A typical run needs a few hundred rounds. */
 const MAX_ROUNDS = 5000
 
 /** A record that a producer writes at the time `at`. */
@@ -21,7 +21,7 @@ export interface Arrival {
   readonly value: unknown
   /** The event time. */
   readonly timestamp: number
-  /** The timestamp of the record, if it is not the event time. `eventTime` reads that from a header. */
+  /** The record's timestamp, if it differs from the event time. The event time is then read from a header. */
   readonly recordTimestamp?: number
 }
 

@@ -19,7 +19,7 @@ class TimerRun {
     capacity: 5000,
   })
   private readonly jobs = new Jobs({ mustPause: () => false, wake: () => undefined })
-  /** The timers that have not fired, in the order in which they must. */
+  /** The pending timers, in the order in which they must fire. */
   private readonly expected: { readonly time: number; readonly id: number }[] = []
   private readonly fired = new Set<unknown>()
   private mayRepeat = new Set<unknown>()

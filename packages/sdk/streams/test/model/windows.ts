@@ -2,7 +2,7 @@ import type { WindowOptions } from '@millrace/streams'
 import { type Frame, grouped, type Item, sessions, totalsOf } from './items.ts'
 import type { Random } from './random.ts'
 
-/** A kind of window, and what it makes of records. */
+/** A window type, paired with a model of its results. */
 export interface WindowChoice {
   readonly text: string
   readonly sizeMs: number

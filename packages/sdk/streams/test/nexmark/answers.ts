@@ -1,6 +1,6 @@
 import type { Auction, Bid, NexmarkEvent, Person } from './events.ts'
 
-// What the queries have to find, computed by plain code from the whole list of events.
+// The expected query results, computed directly from the complete list of events.
 
 export interface Result {
   readonly key: unknown
@@ -110,7 +110,7 @@ export function answersOf(query: string, events: readonly NexmarkEvent[]): strin
   return sorted(found)
 }
 
-/** What a query has written, without the parts that may differ: the order, and earlier results of tables. */
+/** Normalizes a query's output by sorting it and dropping the intermediate results of tables. */
 export function resultsOf(query: string, results: readonly Result[]): string[] {
   if (query === 'q3' || query === 'q4') {
     const latest = new Map(results.map(({ key, value }) => [key, value]))
@@ -129,7 +129,10 @@ export function resultsOf(query: string, results: readonly Result[]): string[] {
   return sorted(Array.from(arrived, ([key, list]) => [key, list.reduce((sum, { n }) => sum + n, 0)]))
 }
 
-/** Fields in the order of their names, and fractions with six digits: sums of fractions depend on their order. */
+/**
+ * Serializes results with sorted fields. Fractions are rounded to six digits, because floating-point sums depend on
+ * their order.
+ */
 function sorted(list: readonly unknown[]): string[] {
   const plain = (_: string, value: unknown): unknown => {
     if (typeof value === 'number') return Number(value.toFixed(6))

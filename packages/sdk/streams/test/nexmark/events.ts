@@ -27,10 +27,9 @@ export interface Bid {
 
 export type NexmarkEvent = Person | Auction | Bid
 
-/** No auction is open for longer. */
 export const LONGEST_AUCTION_MS = 20_000
 
-/** No event arrives later than this after one with a later time. */
+/** The maximum time by which an event arrives out of order. */
 export const LATEST_MS = 500
 
 const STATES = ['OR', 'ID', 'CA', 'NY', 'WA']
@@ -83,7 +82,7 @@ export function nexmarkEvents({
   })
 }
 
-/** One of the last twenty ids, and more often a late one. */
+/** Picks one of the last twenty IDs, favoring the newest. */
 function recent(next: number, random: (n: number) => number): number {
   return Math.max(1, next - 1 - Math.min(random(20), random(20)))
 }

@@ -58,7 +58,7 @@ export const QUERIES: Readonly<Record<string, (app: App) => void>> = {
       .map(({ auction, price }) => ({ auction, price }))
       .to('out'),
 
-  /** Who sells something of a category in three states? */
+  /** The sellers in three given states who offer items of a given category. */
   q3(app) {
     const { people, auctions } = eventsOf(app)
     const sellers = people.filter(({ state }) => ['OR', 'ID', 'CA'].includes(state)).keyBy(({ id }) => id, { key })
@@ -113,7 +113,7 @@ export const QUERIES: Readonly<Record<string, (app: App) => void>> = {
       .map(({ highest }) => highest)
       .to('out'),
 
-  /** People who have begun to sell within the ten seconds in which they came. */
+  /** The people who opened an auction in the same ten-second window in which they registered. */
   q8(app) {
     const { people, auctions } = eventsOf(app)
     const windowOf = (time: number): number => Math.floor(time / 10_000)
@@ -132,7 +132,7 @@ export const QUERIES: Readonly<Record<string, (app: App) => void>> = {
       .to('out')
   },
 
-  /** How many bids somebody makes without a pause of a second. */
+  /** The number of bids in each bidder's sessions, with a gap of one second. */
   q11: (app) =>
     eventsOf(app)
       .bids.keyBy(({ bidder }) => bidder, { key })
@@ -140,7 +140,7 @@ export const QUERIES: Readonly<Record<string, (app: App) => void>> = {
       .aggregate('sessions', { n: count() }, { emit: 'onClose' })
       .to('out'),
 
-  /** How many bids of somebody arrive every ten seconds, by the clock. */
+  /** The number of bids per bidder in ten-second windows of processing time. */
   q12: (app) =>
     eventsOf(app, 'arrival')
       .bids.keyBy(({ bidder }) => bidder, { key })

@@ -129,7 +129,7 @@ it.each(rowOf('app').map((acl, at) => ({ ...acl, at })))(
     expect(deployment.denials).toEqual([])
 
     await revoke(acl)
-    // Tasks read settings when they start, and purge with their first commit.
+    // Restart the tasks to exercise these ACLs: tasks read settings at startup, and purge on their first commit.
     const isPeriodic = acl.operation === 'describe-configs' || acl.operation === 'delete'
     if (isPeriodic) deployment.worker?.['runners'].forEach((runner) => void runner.restart())
     await deployment.sendRound()

@@ -1,14 +1,13 @@
-// Without vitest, because the random searches run as programs.
+// This file must not import vitest, because the random searches use it as standalone programs.
 import type { Logger } from '@millrace/base'
 import type { ConnectionOptions } from '@millrace/client'
 import type { App, RunOptions } from '@millrace/streams'
 import type { TestApplication, TestCluster } from '@millrace/testing'
 
 const ignore = (): void => undefined
-/** A log that keeps nothing. */
 export const LOG: Logger = { debug: ignore, info: ignore, warn: ignore, error: ignore, child: () => LOG }
 
-/** The application as a row of the table of ACLs. */
+/** Describes the application to the test cluster, which derives its ACLs from this. */
 export function applicationOf(app: App, { onError }: Pick<RunOptions, 'onError'> = {}): TestApplication {
   const { nodes } = app.topology()
   const topicsOf = (...roles: readonly string[]): string[] =>
@@ -24,7 +23,10 @@ export function applicationOf(app: App, { onError }: Pick<RunOptions, 'onError'>
   }
 }
 
-/** How the application connects. On a secured cluster its user has the ACLs of its row, and may create its outputs, which most tests leave to it. */
+/**
+ * Returns the application's connection options. On a secured cluster, its user has the standard ACLs for streams, and
+ * may also create output topics, which most tests rely on.
+ */
 export async function connectionFor(
   cluster: TestCluster,
   app: App,

@@ -25,7 +25,10 @@ async function findLog(directory: string): Promise<string> {
   return join(directory, (await readdir(directory)).find((name) => name.endsWith('.log')) ?? '')
 }
 
-/** A record in the first block of LevelDB's log has a checksum, a length and a type, and then one write. */
+/**
+ * Removes writes from the first block of LevelDB's log, where each record is a checksum, a length, a type and one
+ * write.
+ */
 async function removeLogRecords(directory: string, isLost: (write: number) => boolean): Promise<void> {
   const path = await findLog(directory)
   const log = await readFile(path)

@@ -5,7 +5,7 @@ import type { TestCluster } from '@millrace/testing'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { startCluster, startWorker, stateFolder } from './workers.ts'
 
-/** Counts in short windows, behind an internal topic. */
+/** An application that counts records in short windows, downstream of a repartition topic. */
 function counts(idle: Duration, call?: (ms: number) => Promise<unknown>): App {
   const app = streams('counts', { idle })
   const input = app.stream('in', { value: json<number>() }) as Stream<string, number>
@@ -27,7 +27,7 @@ it('counts the records that came while no worker ran, after a quiet time', async
   await using cluster = await startCluster({ topics: { in: { records: at(0) } } })
   const stateDir = await stateFolder()
   const first = await startWorker(cluster, counts('200ms'), { stateDir })
-  // By the clock, because the topic is quiet.
+  // The topic is idle, so the clock closes the window.
   await closed(cluster, 1)
   await first.close()
   await cluster.send('in', at(100, 200, 300))

@@ -1,8 +1,8 @@
 import type { Worker } from '@millrace/streams'
 
 /**
- * Lets a worker learn of a rebalance within 100 ms instead of 3 s. No setting does that: the interval follows from the session timeout, which has to stay long
- * on a busy machine.
+ * Makes a worker notice a rebalance within 100 ms instead of 3 s. There is no option for this: the heartbeat interval
+ * follows from the session timeout, which must stay long for busy machines.
  */
 export function quickenHeartbeats(worker: Worker): Worker {
   const member = worker['group']['member']

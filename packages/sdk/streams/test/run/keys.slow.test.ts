@@ -10,7 +10,7 @@ interface Location {
 
 const tea = { shop: 'north', shelf: 'tea' }
 const turned = { shelf: 'tea', shop: 'north' }
-/** One sale with each order of the fields. */
+/** Two sales whose locations differ only in field order. */
 const SALES = [tea, turned].map((location) => ({ value: JSON.stringify(location) }))
 
 function counting(): App {
@@ -43,7 +43,7 @@ it('an application that began with an earlier version finds its state', async ()
   await using cluster = await startCluster({
     topics: { sales: { records: SALES }, 'shop-topology': { configs: { 'cleanup.policy': 'compact' } } },
   })
-  // What that version has stored does not say how keys are sorted.
+  // Store the topology as an earlier release did, without `hasSortedKeys`.
   await cluster.send('shop-topology', [{ key: 'topology', value: JSON.stringify(counting().describe('json')) }])
   const first = await startWorker(cluster, counting(), { stateDir: await stateFolder() })
   await cluster.records('counts', { count: 2, timeoutMs: 60_000 })

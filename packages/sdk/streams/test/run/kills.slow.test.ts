@@ -39,7 +39,10 @@ async function results(cluster: TestCluster, count: number): Promise<unknown> {
   return Object.fromEntries(Array.from(cities, ([city, own]) => [city, [own.length, own.at(-1)?.value]]))
 }
 
-/** Each sale has one result, so both numbers show a sale that was lost or counted twice. */
+/**
+ * Returns the expected results. Each sale yields one result, so a lost or duplicated sale changes both the count and
+ * the total.
+ */
 function expected(all: readonly Sale[]): unknown {
   const cities = Map.groupBy(all, ({ shop }) => CITIES[shop] ?? 'unknown')
   const totalOf = (own: readonly Sale[]): Total => ({
@@ -72,7 +75,7 @@ it('counts each record once while workers are killed', async () => {
     await untilRecords(cluster, 'totals', all.length - 250)
     worker.kill('SIGKILL')
     await once(worker, 'exit')
-    // The group would wait for the session timeout.
+    // Remove the dead member, so that the group does not wait for its session timeout.
     await cluster.client.admin.groups.removeMembers('sales')
     worker = startProcess(cluster, stateDir)
   }

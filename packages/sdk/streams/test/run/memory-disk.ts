@@ -12,15 +12,15 @@ export interface MountOptions {
 const LOG = 'current.log'
 
 /**
- * A disk in memory, with a double of LevelDB. A database appends each write as a line to its log, and turns that log
- * into an immutable table when it is opened. Only logs are unsynced. Bytes are kept as Latin-1 strings.
+ * An in-memory disk with a fake LevelDB. A database appends each write as a line to its log, and turns the log into an
+ * immutable table when it is opened. Only logs are unsynced. Bytes are kept as Latin-1 strings.
  */
 export class MemoryDisk {
   /** While this is set, each call that needs space fails. */
   isFull = false
   private readonly name: string
   private readonly files = new Map<string, string>()
-  /** The process that has each open database. */
+  /** The process that holds the lock on each open database. */
   private readonly locks = new Map<string, MountOptions>()
 
   constructor(name: string) {

@@ -3,7 +3,10 @@ import { OutageWatch } from '../../src/run/outage-watch.ts'
 import { PROCESS } from '../../src/run/process-world.ts'
 import type { World } from '../../src/run/world.ts'
 
-/** Returns for how many whole seconds inputs cannot be idle after a call whose timer has ticked at these intervals. */
+/**
+ * Simulates a call whose timer ticks at these intervals. Returns for how many seconds afterwards inputs are kept from
+ * becoming idle.
+ */
 async function heldSeconds(idleMs: number, ticksMs: readonly number[]): Promise<number> {
   let now = 0
   const every: World['every'] = (_, tick) => {

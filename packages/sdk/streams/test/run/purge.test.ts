@@ -13,7 +13,7 @@ it('deletes records between two parts only as far as the group has passed them',
   await using cluster = await startCluster({ topics: { in: {}, out: {}, [TOPIC]: {} } })
   const { client } = cluster
   await using producer = client.producer({ transactionalId: 'writer' })
-  // The end of the transaction takes an offset after that of the record.
+  // The transaction marker takes the offset after the record.
   await producer.transaction((transaction) => transaction.sendAll([{ topic: TOPIC, value: 'tea' }]))
 
   const app = streams('app')
@@ -47,7 +47,7 @@ it('deletes records between two parts only as far as the group has passed them',
       unchecked: [],
     },
     outputs: {
-      /** While the cluster takes a commit, the task finds out that nothing comes after the record. */
+      /** While this commit is in flight, the task learns that no further record follows. */
       commit: async ({ offsets }) => {
         commits.push(offsets)
         await expect.poll(() => loop.positions).toMatchObject([{ offset: 2 }])

@@ -62,7 +62,7 @@ it.each(Object.keys(TOPOLOGIES).filter((name) => name !== FOREIGN_KEY))(
 )
 
 it('foreign-key join: a worker on a cluster has the last result of each key', async () => {
-  // An answer for a value that was replaced meanwhile makes no result.
+  // Compare only final results, because the join skips responses for values that have since been replaced.
   const latest = (all: readonly Output[]): unknown => Object.fromEntries(all.map(([key, value]) => [key, value]))
   const wanted = latest(expected(FOREIGN_KEY))
   await withWorker(FOREIGN_KEY, (cluster) => expect.poll(async () => latest(await results(cluster))).toEqual(wanted))

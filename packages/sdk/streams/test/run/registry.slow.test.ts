@@ -36,13 +36,13 @@ interface Pair {
   readonly now: number | bigint
 }
 
-/** A registry that can stop, and start again at its port. */
+/** Starts a registry on the given port, so that tests can restart it at the same address. */
 function startAt(port: number, { client }: TestCluster): Promise<Registry> {
   const info = { clusterId: 'test', version: '0.0.0' }
   return startRegistry({ topic: topicLog({ client }), log: LOG, host: '127.0.0.1', port, info })
 }
 
-/** A server in its place that is busy, or denies access. Resolves when it has refused some requests, and is closed. */
+/** Stands in for the registry, and fails requests with `status`. Resolves after it has rejected a few and closed. */
 async function refuseSome(port: number, status: number): Promise<void> {
   let count = 0
   const server = createServer((_, response) => {
@@ -56,7 +56,7 @@ async function refuseSome(port: number, status: number): Promise<void> {
   await new Promise((resolve) => server.close(resolve))
 }
 
-/** Each order beside the one before of its customer. Source, state, keys and result have schemas. */
+/** Pairs each order with the same customer's previous order. The source, state, keys and results all use schemas. */
 function pairs(url: string): App {
   const registry = schemaRegistry({ url, retries: 0, requestTimeoutMs: 1_000 })
   const order = registry.avro<Order>({ schema: ORDER })

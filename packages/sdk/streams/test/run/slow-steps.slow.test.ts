@@ -5,7 +5,7 @@ import { streams } from '@millrace/streams'
 import { expect, it, onTestFinished } from 'vitest'
 import { startCluster, startWorker, stateFolder, untilRecords } from './workers.ts'
 
-/** Without a pause between them they would take longer than the session of 6 s. */
+/** Enough records to exceed the 6 s session timeout if the task never yields. */
 const COUNT = 600
 
 /** Returns the number of results of two workers. */
@@ -19,7 +19,7 @@ async function scores(slow: 'records' | 'timers'): Promise<number> {
     onTestFinished(() => void worker.kill('SIGKILL'))
   }
   await cluster.stable('scores', { members: 2, timeoutMs: 60_000 })
-  // The last one is later, so that the timers of all are due.
+  // The last record has a later timestamp, which makes all timers due.
   const events = Array.from({ length: COUNT }, (_, at) => ({
     key: `${at}`,
     value: '1',

@@ -31,9 +31,9 @@ it('internal topics have all settings on which results depend, whatever the defa
   const records = [{ value: JSON.stringify({ city: 'Rome', at }) }]
   await using cluster = await startCluster({ properties, topics: { orders: { records }, counts: {} } })
   const { admin } = cluster.client
-  // As an earlier version has created it.
+  // Create the topic as an earlier release did.
   await admin.createTopic({ name: 'cities-per-hour-repartition', configs: { 'retention.ms': '-1' } })
-  // The row for streams has no alter-configs.
+  // Use the cluster's own connection, because the standard ACLs for streams lack `alter-configs`.
   await using _ = await startWorker(cluster, cities(), { ...cluster.connection, stateDir: await stateFolder() })
   const [result] = await cluster.records('counts', { count: 1, timeoutMs: 60_000, value: json<object>() })
   expect(result?.value).toMatchObject({ key: 'Rome', start: Date.UTC(2024, 0, 1, 12), n: 1 })
@@ -91,7 +91,7 @@ it('refuses an application that shares internal topics or transactional ids with
     app.stream(topic).aggregate(store, { n: count() })
     return app
   }
-  // As one user, who sees both topologies.
+  // Run both applications as the same user, who can see both topologies.
   const start = async (app: App): Promise<void> =>
     (await startWorker(cluster, app, { ...cluster.connection, stateDir: await stateFolder() })).close()
   await start(version('shop', 'orders', 'eu-totals'))

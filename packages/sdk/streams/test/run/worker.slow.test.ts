@@ -20,7 +20,7 @@ function countWords(app: App): void {
     .to('totals')
 }
 
-/** The last total of each word, when there are so many results. */
+/** Waits for `results` results, and returns the last total of each word. */
 async function totals(cluster: TestCluster, results: number): Promise<unknown> {
   const found = await cluster.records('totals', { count: results, timeoutMs: 60_000 })
   return Object.fromEntries(found.map(({ key, value }) => [key, Number(value)]))
@@ -184,7 +184,7 @@ it('reads partitions that are added while it runs', async () => {
   const producer = client.producer()
   const partition = 2
   await producer.send({ topic: 'prices', partition, key: 'tea', value: '2' })
-  // Each worker gets the price at its own time.
+  // Retry, because each worker loads the price independently.
   const invoices = async (): Promise<number> => {
     await producer.send({ topic: 'orders', partition, value: 'tea' })
     return (await cluster.records('invoices')).length
@@ -353,7 +353,10 @@ it('each worker has the whole of a global table, and its changes', async () => {
     .toBeGreaterThan(1)
 })
 
-/** A format with schemas that have to be loaded, one for reading and one for writing. For the latter there are errors at first. */
+/**
+ * A format that must load one schema for reading and one for writing. Loading the write schema first fails with each of
+ * `errors`.
+ */
 function schemaFormat(...errors: Error[]): Format<string> {
   const loaded = new Set<'read' | 'write'>()
   const load = (schema: 'read' | 'write'): Promise<void> | undefined => {

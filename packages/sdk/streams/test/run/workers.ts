@@ -9,7 +9,10 @@ import { type FillDirectory, State } from '../../src/run/state/state.ts'
 import { connectionFor, LOG } from './application.ts'
 import { quickenHeartbeats } from './heartbeats.ts'
 
-/** A test cluster whose internal topics have few partitions: fifty of each would take half of the processor time of a test. */
+/**
+ * Starts a test cluster with small internal topics. The default of fifty partitions each would use half of a test's CPU
+ * time.
+ */
 export function startCluster(options: TestClusterOptions = {}): Promise<TestCluster> {
   const few = { 'offsets.topic.num.partitions': '3', 'transaction.state.log.num.partitions': '3' }
   return createTestCluster({ ...options, properties: { ...few, ...options.properties } })
@@ -27,8 +30,8 @@ export function openState(path: string, fill?: FillDirectory): Promise<State> {
 }
 
 /**
- * Starts a worker with a long session timeout, because other tests may take the processor for long. Declare it with `await using` after the cluster, so that
- * it is closed first.
+ * Starts a worker with a long session timeout, because other tests may starve it of CPU. Declare it with `await using`
+ * after the cluster, so that it is closed first.
  */
 export async function startWorker(
   cluster: TestCluster,
@@ -39,7 +42,10 @@ export async function startWorker(
   return quickenHeartbeats(await app.run({ ...connection, sessionTimeout: '30s', commitInterval: '20ms', ...options }))
 }
 
-/** Resolves when a topic has so many records. It reads each once: `cluster.records` reads all of them again and again, which slows a worker in another process down. */
+/**
+ * Waits until a topic has `count` records, reading each only once. `cluster.records` rereads the whole topic, which
+ * would slow down a worker in another process.
+ */
 export async function untilRecords(cluster: TestCluster, topic: string, count: number): Promise<void> {
   const consumer = cluster.client.consumer({ assign: [{ topic }] })
   let left = count

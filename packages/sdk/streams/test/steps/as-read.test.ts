@@ -3,7 +3,7 @@ import { type Stream, streams, type Table } from '@millrace/streams'
 import { expect, it } from 'vitest'
 import { MemoryWorker } from '../../src/driver/memory-worker.ts'
 
-// JavaScript rounds some of the numbers that JSON can have. What a program only passes on keeps them.
+// JSON can hold numbers that JavaScript rounds. A program that only forwards a value must preserve them.
 
 interface Order {
   total: number
@@ -45,7 +45,7 @@ const STEPS: Readonly<Record<string, (orders: Orders) => Stream<string, unknown>
 function results(step: (orders: Orders) => Stream<string, unknown> | Table<string, unknown>): unknown[] {
   const app = streams('shop')
   const orders = app.stream('orders', { value: json<Order>() }) as Orders
-  // Another step, so that each gets a copy.
+  // Add a second downstream step, so that rows are copied.
   orders.filter(() => false).to('none')
   step(orders).to('out')
   const worker = new MemoryWorker({

@@ -1,6 +1,6 @@
 import { type Arbitrary, array, constant, constantFrom, integer, oneof, record } from 'fast-check'
 
-/** A record for a test: it arrives in the order of the list, with a time that may be earlier than that of the ones before. */
+/** A test record. Records arrive in list order, which need not be timestamp order. */
 export interface Event {
   readonly key: string
   readonly value: number
@@ -9,7 +9,7 @@ export interface Event {
 
 export const START = Date.UTC(2026, 0, 1)
 
-/** Random records of a few keys. Each is up to `latestMs` late, and the average distance is `stepMs`. */
+/** Generates random records for a few keys, on average `stepMs` apart and up to `latestMs` late. */
 export function events({
   latestMs,
   stepMs = 1000,
@@ -39,7 +39,7 @@ export function byKey<T extends { readonly key: string }>(list: readonly T[]): R
   return groups
 }
 
-/** For comparisons where the order does not matter. */
+/** Serializes and sorts a list, so that comparisons ignore its order. */
 export function sorted(list: readonly unknown[]): string[] {
   return list.map((item) => JSON.stringify(item)).sort()
 }

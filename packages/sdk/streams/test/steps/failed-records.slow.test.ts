@@ -3,7 +3,7 @@ import { type Aggregate, count, type StepError, type Stream, streams, sum, testD
 import { expect, it, onTestFinished } from 'vitest'
 import { NO_LIMITS } from '../../src/task/topic-limits.ts'
 
-// What the library keeps in the state is right after a record has failed.
+// Checks that the state stays correct after a record has failed.
 
 function numbers(app: ReturnType<typeof streams>, topic: string): Stream<string, number> {
   return app.stream(topic, { value: json<number>() }) as Stream<string, number>
@@ -50,7 +50,7 @@ it.each([
   expect(failed).toHaveLength(2)
 })
 
-/** Has no result for two values. */
+/** A count whose `result` function throws when the count is 2. */
 const notTwo: Aggregate<number, number, number> = { ...count(), result: (n) => (n === 2 ? refuse('two') : n) }
 
 it('an aggregate goes on after a result that has failed', () => {
@@ -93,7 +93,7 @@ it('a pair that fails leaves the other pairs of its records', () => {
 
 it('a value that was changed in place and cannot be stored leaves the one before', () => {
   const app = streams('ids')
-  // The driver does not freeze what is in a Map.
+  // Use a Map, because the test driver does not freeze its contents.
   const format = json<[number, unknown][]>()
   const ids = {
     encode: (map: Map<number, unknown>) => format.encode([...map]),
@@ -135,7 +135,7 @@ it('a function that catches the error of a later step does not keep the task fro
       try {
         context.outputs.side(value)
       } catch {
-        // It thinks that the error is its own.
+        // The user function swallows the downstream error as if it were its own.
       }
     },
   })

@@ -2,7 +2,7 @@ import { json } from '@millrace/client'
 import { avg, count, max, min, type Stream, type StepError, streams, sum, testDriver } from '@millrace/streams'
 import { expect, it } from 'vitest'
 
-// What the functions of a program return is checked where they return it, so that the error is that of their record.
+// The results of user functions are validated immediately, so that an error is attributed to the right record.
 
 interface Sale {
   readonly amount?: unknown

@@ -148,7 +148,7 @@ it.each([1, 3])('joins of tables are what the present tables make, with %i parti
   )
 })
 
-/** Like the formats of a schema registry: the state has other bytes for these keys than their topic. */
+/** Mimics a schema registry format, whose keys are encoded differently in the state and in the topic. */
 const schemaKeys: Format<string> = { ...text, prepareEncode: () => undefined }
 
 it.each([
@@ -171,7 +171,9 @@ it.each([
   expect(latest(driver.topic('out').read())).toEqual(Object.fromEntries(ids.map((id) => [id, 'Grace'])))
 })
 
-/** The keys of `users`, whose schema is known for no other topic. Their bytes begin with the schema. */
+/**
+ * A key format whose schema is registered only for the topic `users`. The encoded bytes start with the schema's name.
+ */
 const userKeys: Format<string> = {
   encode: (key, { topic }) => text.encode(`${topic}:${key}`),
   decode: (bytes) => text.decode(bytes).slice('users:'.length),
@@ -275,7 +277,7 @@ it('an as-of join forgets a deleted key when nobody may ask for it any more', ()
   driver.advance('30d')
   driver.topic('prices').send({ key: 'cake', value: 3 })
   expect(driver.store('priced').entries()).toHaveLength(1)
-  // Workers of earlier versions would miss a store that they do not know.
+  // The description must not list the newer stores, which an earlier release would report as lost state.
   const steps = app.describe('json').parts.flatMap(({ nodes }) => nodes)
   expect(steps.find(({ name }) => name === 'priced')?.stores).toEqual(['priced'])
 })

@@ -2,7 +2,7 @@ import { json } from '@millrace/client'
 import { type App, count, type Stream, streams, type Table, testDriver } from '@millrace/streams'
 import { expect, it } from 'vitest'
 
-// Objects with the same fields in another order are the same key, in whatever partition their records were.
+// Objects that differ only in field order are the same key, whichever partition their records come from.
 
 interface Location {
   readonly shop: string
@@ -10,7 +10,7 @@ interface Location {
 }
 
 interface Sale extends Location {
-  /** In which order the program makes the key. */
+  /** Whether the program builds the key with its fields reversed. */
   readonly isTurned?: boolean
 }
 
@@ -25,7 +25,7 @@ function sales(app: App, topic = 'sales'): Stream<Location, Sale> {
   return app.stream(topic, { value: json<Sale>() }).keyBy(toLocation, { key })
 }
 
-/** Sends a sale from each partition, every other one with the fields of its key turned. */
+/** Sends a sale to each partition, reversing the key's fields for every other sale. */
 function sendAll(driver: ReturnType<typeof testDriver>, topic = 'sales'): void {
   for (const partition of [0, 1, 2, 3])
     driver.topic(topic).send({ value: { ...tea, isTurned: partition % 2 === 1 }, partition })

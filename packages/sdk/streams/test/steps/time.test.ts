@@ -10,7 +10,7 @@ type Count = WindowResult<string, { n: number }>
 
 const MINUTE = 60_000
 
-/** Counts by minute, 20 s late, of one topic or of two. */
+/** Counts the records of one or two topics per minute, with a grace period of 20 s. */
 function counting(topics: string | string[] = 'in', options = {}): ReturnType<typeof streams> {
   const app = streams('counting', { idle: '30s', ...options })
   const input = app.stream(topics, { value: json<number>() }) as Stream<string, number>
@@ -89,7 +89,7 @@ it('a part behind a repartition topic waits for the slowest of the tasks before 
   sendTo(0, 5 * MINUTE)
   sendTo(0, 6 * MINUTE)
   expect(counts(driver)).toEqual([])
-  // Partition 1 is slow, and nothing of it is late.
+  // Partition 1 lags behind, but none of its records counts as late.
   sendTo(1, 30_000)
   sendTo(1, 4 * MINUTE)
   expect(counts(driver)).toEqual([3])
@@ -106,7 +106,7 @@ it('an application without records writes nothing', () => {
   for (let second = 0; second < 10; second++) send(driver, second * 1000)
   driver.advance('1d')
   expect(counts(driver)).toEqual([10])
-  // Ten records, a marker after each of them, and those before the first and after the last one.
+  // Allow ten records, one marker after each, and an initial and a final marker.
   expect(driver.topic('quiet-counts-repartition').read().length).toBeLessThanOrEqual(10 + 10 + 2)
 })
 
@@ -201,7 +201,7 @@ it.each(Object.keys(CLOSING) as (keyof typeof CLOSING)[])(
     driver.advance('1h')
     expect(counts(driver)).toEqual([])
     expect(driver.counters('counts')).toEqual({ late: 1 })
-    // Nothing else is late, and nothing is left once the watermark has passed.
+    // Other keys are not late, and no state remains once the watermark has passed.
     driver.topic('in').send({ key: 'b', value: 1, timestamp: START })
     driver.advance('2d')
     expect(counts(driver)).toEqual(closed)
@@ -233,7 +233,7 @@ it('a record without a partner is not joined after the clock has made its result
   driver.advance('20m')
   driver.restart()
   send(driver, MINUTE, 'payments')
-  // This one has waited for no result, so it finds its partner.
+  // This order has not been emitted as unmatched, so it still joins with the payment.
   send(driver, 2 * MINUTE, 'orders')
   expect(driver.topic('out').readValues()).toEqual([
     [1, null],

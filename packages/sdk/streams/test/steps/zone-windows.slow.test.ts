@@ -7,7 +7,7 @@ import { DayWindows } from '../../src/steps/window-bounds.ts'
 const HOUR = 3_600_000
 const DAY = 24 * HOUR
 
-/** Their clocks change at midnight, by half an hour, twice within weeks, or never. */
+/** Zones whose clocks change at midnight, by half an hour, twice within weeks, or never. */
 const ZONES = [
   'Europe/Berlin',
   'America/New_York',

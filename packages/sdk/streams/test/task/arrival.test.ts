@@ -8,7 +8,7 @@ import { Task } from '../../src/task/task.ts'
 
 const START = Date.UTC(2026, 0, 1)
 const COMMIT_MS = 100
-/** From the commit of a task to the next one. */
+/** The time that committed records take to reach the downstream task. */
 const WAY_MS = 50
 const TOPIC = 'counting-counts-repartition'
 
@@ -52,7 +52,7 @@ it('records that take a while to the next part are not late by the time of their
   for (let now = START; now < START + 20_000; now += 10) {
     first.advance(now)
     second.advance(now)
-    // Two seconds of records, and then two without.
+    // Alternate two seconds of records with two seconds of silence.
     if (now % 4000 < 2000 && now < START + 15_000) {
       first.process(received)
       sent++

@@ -48,7 +48,7 @@ function start(
   return { task, out }
 }
 
-/** The value is the event time. Both times are in minutes after `START`. */
+/** Builds a record whose value is its event time. `at` and `written` are in minutes after `START`. */
 function record(topic: string, at: number, { written = at, key = 'a' } = {}): ConsumedRecord {
   const content = { key: Buffer.from(key), value: Buffer.from(String(at)), headers: [] }
   return { topic, partition: 0, offset: 0, timestamp: START + written * MINUTE, ...content }

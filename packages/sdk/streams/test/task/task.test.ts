@@ -7,7 +7,7 @@ import type { GracePeriodHistory, OutputRecord, TaskCommit } from '../../src/tas
 import { scanInMemory } from '../../src/task/key-scan.ts'
 import { Task } from '../../src/task/task.ts'
 
-/** The worker's side of a task: what the database has, and what was sent. */
+/** A fake host for a task, which holds its database and the records that it has sent. */
 class Worker {
   readonly sent: OutputRecord[] = []
   task: Task
@@ -25,7 +25,7 @@ class Worker {
     this.task = this.start()
   }
 
-  /** Begins with what was committed, maybe as another version of the program. */
+  /** Starts a task from the committed state, optionally with another version of the program. */
   start(app: App = this.app, gracePeriods: GracePeriodHistory = {}): Task {
     this.app = app
     const [subTopology] = this.app.topology().parts
@@ -78,7 +78,10 @@ class Worker {
     })
   }
 
-  /** Commits as a transaction that succeeds; or writes everything but the offsets, with which event time is stored. */
+  /**
+   * Commits the task. With `hasOffsets: false`, it simulates a crash before the offsets and their watermarks are
+   * written.
+   */
   commit({ hasOffsets = true } = {}): TaskCommit {
     const commit = this.task.commit()
     for (const { store, key, value, timestamp } of commit.changes) {
@@ -239,7 +242,7 @@ it.each(Object.entries(STEPS_THAT_WAIT))(
     worker.start()
     processAll(repeated)
     for (const result of worker.results) expect(results).toContain(JSON.stringify(result))
-    // What was kept for them goes with the next records.
+    // The state that was kept for replayed records is deleted once later records arrive.
     worker.commit()
     processAll([[3, 900_000]])
     worker.commit()
@@ -364,7 +367,7 @@ it('a record that waits for a timer goes on after a worker of an earlier version
   worker.process('a', 'second', 5000)
   expect(worker.results).toEqual(['slow', 'first'])
   worker.commit()
-  // It knows nothing of such records, and has fired all timers.
+  // Simulate an earlier release, which ignores held records and fires all timers.
   for (const store of ['watch-timers', 'watch-timer-times']) worker.clear(store)
   worker.start()
   for (const now of [0, 0, 11_000, 30_000]) worker.task.advance(now)

@@ -2,15 +2,17 @@ import type { Cursor, OwnedPartition } from '../../consumer/cursor.ts'
 import type { Scheduler, Task } from '../../consumer/scheduler.ts'
 import type { ClientWorld } from '../../world.ts'
 
-/** A loop's batch should take about this long at most, which is well within the default timeout of `close`. */
+/** The target duration of a batch in a `batches()` loop, well within the default timeout of `close`. */
 const LOOP_TARGET_MS = 5_000
-/** The target while the records of another topic may have to wait for the batch. */
+/** The target duration of a batch when records of another topic may be waiting for it. */
 const SHARED_TARGET_MS = 500
-/** A batch may always take this multiple of the cost per call, which fewer records would not save. */
+/**
+ * A batch may always take this multiple of the fixed cost per call, since a smaller batch would not reduce that cost.
+ */
 const CALL_COST_FACTOR = 4
-/** A few quick records say little about the next ones, so a batch grows by this factor at most. */
+/** The maximum growth factor between batches, because a few fast records say little about the next ones. */
 const MAX_GROWTH = 16
-/** Only a larger batch reveals the cost per call, so one in this many of the smallest batches is followed by one. */
+/** After this many minimum-size batches, a larger batch is tried in order to measure the fixed cost per call. */
 const PROBE_INTERVAL = 8
 
 interface Call {
@@ -22,14 +24,14 @@ interface Pace {
   size: number
   /** The estimated part of a call's duration that does not depend on its records. */
   callCostMs: number
-  /** The call that is compared with the next one of half or twice its size. */
+  /** The baseline for estimating `callCostMs`. It is compared with the next call of half or twice its size. */
   reference: Call
   unmergedCalls: number
 }
 
 /**
- * Limits batches by their duration, so that other topics get their turn. A `batches()` loop is limited with a single
- * topic, too: it cannot mark a part of its batch, so one that outlasts a rebalance or a close would never be committed.
+ * Limits the duration of batches, so that other topics get their turn. A `batches()` loop is limited even with a single
+ * topic: it cannot commit part of a batch, so a batch that outlasts a rebalance or a close would never be committed.
  */
 export class BatchPace {
   private readonly clock: Pick<ClientWorld, 'now'>
@@ -68,7 +70,7 @@ export class BatchPace {
   }
 }
 
-/** Extrapolates from two calls of different sizes to one without records. */
+/** Estimates the fixed cost per call by extrapolating from two calls of different sizes to zero records. */
 function callCostMs(a: Call, b: Call): number {
   return Math.min(a.ms, b.ms, (a.ms * b.count - b.ms * a.count) / (b.count - a.count))
 }

@@ -1,12 +1,21 @@
 import type { OwnedPartition } from '../../consumer/cursor.ts'
 
-/** Calls grow until they take this long. */
+/** The number of records per handler call grows until a call takes this long. */
 const TARGET_MS = 1_000
-/** Calls that are this quick keep up at this size. Larger ones would only have more to repeat after an abort. */
+/**
+ * Calls faster than `ms` stop growing at `records`. They already keep up, and larger calls would only repeat more work
+ * after an abort.
+ */
 const QUICK = { ms: 40, records: 1_000 }
-/** A longer call grows too while it takes less than this multiple of a single batch: its time is then latency, which fewer records would not save. */
+/**
+ * A call that exceeds the target still grows while it takes less than this multiple of a single-batch call. Its
+ * duration is then mostly fixed latency, which fewer records would not reduce.
+ */
 const LATENCY_FACTOR = 1.5
-/** That ends at this fraction of the transaction timeout, because the next call may take twice as long. */
+/**
+ * Latency-bound calls stop growing at this fraction of the transaction timeout, because the next call may take twice as
+ * long.
+ */
 const TIMEOUT_FRACTION = 0.1
 
 /**
@@ -15,9 +24,9 @@ const TIMEOUT_FRACTION = 0.1
  */
 export class CallSizes {
   private readonly maxLatencyMs: number
-  /** By topic, because the records of another one may take far longer. */
+  /** The call size per topic, because the cost of a record can differ widely between topics. */
   private readonly topics = new Map<string, { readonly size: number; readonly singleBatchMs: number }>()
-  /** The small calls of quiet partitions must not hold back one with a backlog. */
+  /** The call size per partition, so that small calls for quiet partitions do not slow a partition with a backlog. */
   private partitions = new WeakMap<OwnedPartition, number>()
 
   constructor(transactionTimeoutMs: number) {
@@ -32,7 +41,7 @@ export class CallSizes {
     const earlier = this.topics.get(owner.topic) ?? { size: 1, singleBatchMs: durationMs }
     const singleBatchMs = this.next(owner) > 1 ? Math.min(durationMs, earlier.singleBatchMs) : durationMs
     const limitMs = Math.max(TARGET_MS, Math.min(LATENCY_FACTOR * singleBatchMs, this.maxLatencyMs))
-    // A small call lowers the limit only if a full call at its pace would risk the timeout.
+    // A small call lowers the limit only if a full-size call at the same speed would risk the transaction timeout.
     const safeSize = Math.min(earlier.size, (records * this.maxLatencyMs) / durationMs)
     const doubled = durationMs < QUICK.ms ? Math.min(2 * records, QUICK.records) : 2 * records
     const size = durationMs < limitMs ? Math.max(doubled, safeSize) : records / 2

@@ -6,7 +6,7 @@ import { describeThrown } from '../../thrown.ts'
 
 /** Kafka Connect's dead letter queue headers, which tools and scripts know; the values are strings. */
 const PREFIX = '__connect.errors.'
-/** A longer stack trace adds nothing, and could make the record larger than its topic allows. */
+/** Stack traces are truncated to this length. More adds little, and could exceed the topic's size limit. */
 const MAX_STACK = 8_000
 const MAX_MESSAGE = 2_000
 
@@ -18,9 +18,9 @@ export interface HandlerFailure {
 
 export interface DeadLetterTarget {
   readonly cluster: Cluster
-  /** Where the records go. */
+  /** The dead letter topic. */
   readonly topic: string
-  /** The group that failed to handle them. */
+  /** The group that failed to handle the records. */
   readonly group: string
   /** Aborts `check`. */
   readonly signal: AbortSignal
@@ -33,11 +33,14 @@ export class DeadLetterWriter {
 
   constructor(target: DeadLetterTarget) {
     this.target = target
-    // A record may have fitted into its own topic only with compression. Every client can read gzip.
+    // Compress, because the record may fit into a topic only when compressed. Every client can read gzip.
     this.producer = new Producer(target.cluster, { compression: 'gzip', injectTraceContext: false })
   }
 
-  /** Rejects with `KafkaError` when the topic neither exists nor can be created: better at the start than at the first record. */
+  /**
+   * Rejects with `KafkaError` if the topic is missing and cannot be created, so that the consumer fails at startup
+   * rather than at the first dead letter.
+   */
   async check(): Promise<void> {
     const { cluster, topic, signal } = this.target
     await cluster.topicOrNew(topic, signal).catch(rethrowNeeding('write'))
@@ -55,7 +58,7 @@ export class DeadLetterWriter {
     log?.('warn', 'dead letter written', { group, ...origin, deadLetter: topic, ...why })
   }
 
-  /** The consumer has waited for its records already. */
+  /** Closes the producer immediately, because the consumer has already awaited all writes. */
   async close(): Promise<void> {
     await this.producer.close({ timeoutMs: 0 })
   }

@@ -18,17 +18,20 @@ export interface RetryDeps {
   readonly group: string
   /** Aborts `prepare`. */
   readonly signal: AbortSignal
-  /** The option of a group consumer. */
+  /** The group consumer's `commit` option. */
   readonly commit?: 'handled' | 'manual'
 }
 
-/** The errors that are about the record, so that another attempt to schedule it would fail, too. */
+/** The errors for an oversized record, which another attempt to schedule it would hit again. */
 const TOO_LARGE: ReadonlySet<unknown> = new Set([ErrorCode.MESSAGE_TOO_LARGE, ErrorCode.RECORD_LIST_TOO_LARGE])
 
 const COLLISION_FIX =
   'On this cluster, groups whose names differ only in "." and "_" cannot both have a retry topic. Use retry.attempts in one of them.'
 
-/** Schedules failed records for the retry topic of a group, which only that group reads. Nothing is held while they wait. */
+/**
+ * Schedules failed records for later delivery to the group's own retry topic. A waiting record holds no worker, lock or
+ * partition.
+ */
 export class DelayedRetries {
   readonly topic: string
   private readonly deps: RetryDeps
@@ -40,11 +43,11 @@ export class DelayedRetries {
     this.topic = retryTopic(deps.group)
     this.deps = deps
     this.delays = [...delays]
-    // A record may have fitted into its own topic only with compression. Every client can read gzip.
+    // Compress, because the record may fit into a topic only when compressed. Every client can read gzip.
     this.producer = new Producer(deps.cluster, { compression: 'gzip', injectTraceContext: false })
   }
 
-  /** Null without `delays`. Throws `MillraceError` CONFIG_INVALID for options that contradict them. */
+  /** Returns null if `delays` is not set. Throws `MillraceError` CONFIG_INVALID for options that conflict with it. */
   static of(deps: RetryDeps, { delays, ...others }: RetryOptions = {}): DelayedRetries | null {
     if (delays === undefined) return null
     // A handler that committed the offset of a retried record would rewind its partition.
@@ -59,7 +62,10 @@ export class DelayedRetries {
     })
   }
 
-  /** Creates the retry topic if it is missing, and adds it to a subscription. Rejects if no scheduler serves it: better now than at the first failure. */
+  /**
+   * Creates the retry topic if it is missing, and adds it to the subscription. Rejects if no scheduler serves the
+   * topic, so that the consumer fails at startup rather than at the first retry.
+   */
   async prepare(topics: readonly (string | RegExp)[]): Promise<readonly (string | RegExp)[]> {
     const { cluster, signal } = this.deps
     const { topic } = this
@@ -71,7 +77,10 @@ export class DelayedRetries {
     return (this.subscription = [...topics, topic])
   }
 
-  /** Throws for a retry that another subscription of the group has scheduled, because this handler does not expect records of that topic. */
+  /**
+   * Throws if a retried record comes from a topic that this consumer does not subscribe to. A member with a different
+   * subscription scheduled it, and this handler does not expect it.
+   */
   checkOrigin({ record: { topic }, failures }: Retried): void {
     if (failures === 0 || isSubscribed(topic, this.subscription)) return
     throw new NonRetriableError(
@@ -79,7 +88,7 @@ export class DelayedRetries {
     )
   }
 
-  /** Resolves with true when the next attempt is scheduled, and with false if the record gets none. */
+  /** Schedules a record's next attempt. Resolves with false if the record will not be retried. */
   async schedule({ record, failures }: Retried, thrown: unknown): Promise<boolean> {
     const deliverAfter = this.delays[failures]
     if (deliverAfter === undefined) return false
@@ -89,7 +98,7 @@ export class DelayedRetries {
       await this.producer.send({ topic: this.topic, key, value, headers, deliverAfter })
       return true
     } catch (error) {
-      // An operator has deleted the retry topic. The next attempt finds a new one.
+      // An operator has deleted the retry topic, so recreate it for the next attempt.
       if (isUnknownTopic(error)) await this.createTopic()
       if (!(error instanceof KafkaError && TOO_LARGE.has(error.code))) throw error
       const { cluster, group } = this.deps
@@ -110,7 +119,7 @@ export class DelayedRetries {
     }
   }
 
-  /** The consumer has waited for its records already. */
+  /** Closes the producer immediately, because the consumer has already awaited all writes. */
   async close(): Promise<void> {
     await this.producer.close({ timeoutMs: 0 })
   }

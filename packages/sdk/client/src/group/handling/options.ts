@@ -9,7 +9,11 @@ const { listOf, numberAtLeast, objectOf, oneOf, optional, integerAtLeast } = arg
 
 /** The context that a handler receives with each record. */
 export interface HandlerContext {
-  /** 1 for the first attempt. In a group consumer it is reset when another member, or this one after a restart, gets the record. In a queue it counts the deliveries to all workers. With `retry.delays` it counts the failures, in both. */
+  /**
+   * The attempt number, starting at 1. In a group consumer, the count resets after a restart or when the record moves
+   * to another member. In a queue, it counts deliveries to all workers. With `retry.delays`, both count failed attempts
+   * instead.
+   */
   readonly attempt: number
   /**
    * Aborted when the result will be ignored, because the partition was assigned to another member, a queue has lost the record's lock, or the `close()` timeout has expired. The record is redelivered,
@@ -38,8 +42,9 @@ export interface RetryOptions {
   /** The limit of the growing backoff between two attempts, in milliseconds. Default 1 minute. */
   readonly maxDelayMs?: number
   /**
-   * Instead of the other options: the wait before each further attempt, such as `['10s', '5m', '1h']`. The record waits in the cluster, so it holds no
-   * worker, lock or partition, and later records overtake it. Only for `run`.
+   * The delay before each retry, such as `['10s', '5m', '1h']`, as an alternative to the other retry options. The
+   * record waits in the cluster, so it holds no worker, lock or partition, and later records overtake it. Only `run`
+   * supports this option.
    */
   readonly delays?: readonly Duration[]
 }
@@ -48,11 +53,14 @@ export interface RunOptions {
   /** The number of records that are handled concurrently. Default 1. */
   readonly concurrency?: number
   /**
-   * What is handled sequentially: the records of a partition (the default), or only those with the same key. Records without a
-   * key are unordered with `key`.
+   * Which records are handled sequentially: those of a partition (the default), or only those with the same key. With
+   * `key`, records without a key are handled in any order.
    */
   readonly orderBy?: 'partition' | 'key'
-  /** Retries a record when the handler fails. Meanwhile the records ordered after it wait, and others continue. Default: one attempt. */
+  /**
+   * Retries a record when the handler fails. Records that must follow it (see `orderBy`) wait, while other records
+   * continue. Default: one attempt.
+   */
   readonly retry?: RetryOptions
   /**
    * The dead letter topic for records that failed at the last attempt, or that cannot be decoded. They are treated as handled once they are written there. Without
@@ -118,7 +126,10 @@ export interface RunBatchesOptions extends Pick<RunOptions, 'signal'> {
   readonly mark?: 'auto' | 'manual'
   /** Delivers the unmarked records again when the handler fails. Other partitions continue meanwhile. Default: one attempt. */
   readonly retry?: Omit<RetryOptions, 'delays'> | RetryDelay
-  /** Called when the position has advanced without a batch, which may be how it reaches the end. It is not awaited, but an error stops the consumer. */
+  /**
+   * Called when the position advances past offsets without records, which may take it to the end of the partition. The
+   * callback is not awaited, but an error stops the consumer.
+   */
   readonly onSkipped?: (skipped: SkippedOffsets) => unknown
 }
 

@@ -6,13 +6,16 @@ import type { TopicPartition } from '../../records/topic-partition.ts'
 
 /** Consecutive records of one partition, for the handler of `runBatches`. */
 export interface PartitionBatch<K = Uint8Array, V = Uint8Array> extends TopicPartition {
-  /** Never empty. Keys and values without a format, and header values, are instances of `Buffer`. */
+  /** The records, at least one. Header values, and keys and values without a format, are `Buffer` instances. */
   readonly records: readonly ConsumedRecord<K, V>[]
   /** The offset to commit when all records are handled. It is past the transaction markers that follow them. */
   readonly nextOffset: number
   /** The end of the partition according to the last fetch, including open transactions. */
   readonly highWatermark: number
-  /** Why a long handler should stop early, or null. If there are several reasons, the first of this list applies. */
+  /**
+   * The reason why a long-running handler should stop early, or null. If several apply, the order of precedence is
+   * `close`, `rebalance`, `seek`, `pause`.
+   */
   readonly interruption: 'close' | 'rebalance' | 'seek' | 'pause' | null
   /**
    * Marks the records up to and including this offset as handled, so that they can be committed. The last record includes the transaction markers
@@ -26,7 +29,7 @@ export interface PartitionBatch<K = Uint8Array, V = Uint8Array> extends TopicPar
   readonly yieldIfNeeded: () => Promise<void> | null
 }
 
-/** The batch of a task. It has fewer records than the task if the next one cannot be decoded. */
+/** The `PartitionBatch` for a task. It ends before the task's first undecodable record. */
 export class TaskBatch<K, V> implements PartitionBatch<K, V> {
   readonly topic: string
   readonly partition: number
@@ -42,7 +45,7 @@ export class TaskBatch<K, V> implements PartitionBatch<K, V> {
   constructor(fetchLoop: FetchLoop, task: Task, records: readonly ConsumedRecord<K, V>[]) {
     this.topic = task.cursor.topic
     this.partition = task.cursor.partition
-    // A handler that sorts or empties the list must not change what is redelivered.
+    // Copy the list, so that a handler that sorts or empties it does not change what is redelivered.
     this.records = [...records]
     this.highWatermark = task.cursor.highWatermark
     this.#fetchLoop = fetchLoop

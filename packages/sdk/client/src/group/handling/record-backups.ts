@@ -1,20 +1,20 @@
 import type { ConsumedRecord } from '../../records/record.ts'
 
 const MIN_BYTES = 1 << 10
-/** A larger buffer is not kept for the next record. */
+/** The size of the largest buffer that is kept for reuse. */
 const MAX_REUSED_BYTES = 64 << 10
 
 /** The content of a record before a handler call. */
 export interface RecordBackup {
   readonly record: ConsumedRecord
-  /** What the handler gets. It shares only its bytes with `record`. */
+  /** The copy passed to the handler. It shares only the underlying bytes with `record`. */
   readonly copy: ConsumedRecord
   readonly bytes: Uint8Array
 }
 
 /**
- * Keeps the content of records for their retries and dead letters, because a handler may change it, for example by
- * decrypting in place. The buffers are reused, since an allocation would cost as much as the rest of the dispatch.
+ * Backs up records for retries and dead letters, because a handler may modify them, for example by decrypting in place.
+ * Buffers are reused, since an allocation would cost as much as the rest of the dispatch.
  */
 export class RecordBackups {
   private readonly free: Uint8Array[] = []
@@ -31,7 +31,9 @@ export class RecordBackups {
     return { record, copy: { topic, partition, offset, timestamp, key, value, headers }, bytes }
   }
 
-  /** Gives the record its saved content in new memory. It keeps its identity, by which a decoder tracks it. */
+  /**
+   * Restores a record's content into new buffers. The record object is kept, because the decoder tracks it by identity.
+   */
   restore({ record, bytes }: RecordBackup): void {
     let at = 0
     const read = (part: Uint8Array | null): Uint8Array | null =>

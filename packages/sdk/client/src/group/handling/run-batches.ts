@@ -39,7 +39,7 @@ export async function runBatches<K, V>(
   const pace = maxBatchRecords === undefined ? new BatchPace(world, fetchLoop.scheduler) : null
   let running = 0
 
-  /** Rejects with an error that stops the consumer. */
+  /** Makes one attempt to handle a task. A rejection stops the consumer. */
   const attempt = async (task: Task): Promise<void> => {
     const { cursor, entry } = task
     const { owner } = cursor
@@ -56,7 +56,7 @@ export async function runBatches<K, V>(
     counts.recordsHandled += handled
     if (failure === null) {
       if (handled > 0 || !cursor.isLive) return
-      // The handler may be waiting for a larger batch. Fetching again also keeps it from spinning.
+      // The handler may be waiting for a larger batch, so allow one. Refetching also prevents a busy loop.
       pace?.grow(task)
       fetchLoop.refetch(cursor)
       return

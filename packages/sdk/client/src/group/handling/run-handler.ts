@@ -15,7 +15,7 @@ import type { DelayedRetries } from './delayed-retries.ts'
 import { type HandlerContext, type RecordHandler, RETRY_DEFAULTS, type RunOptions } from './options.ts'
 import { RecordBackups } from './record-backups.ts'
 
-/** What a run shares with its consumer. */
+/** The parts of a consumer that `run` needs. */
 export interface RunDeps<K, V> {
   readonly cluster: Cluster
   readonly group: string
@@ -31,7 +31,7 @@ export interface RunDeps<K, V> {
 /** An error of an attempt, and the raw record that the attempt was given. */
 type Failure = { readonly error: unknown; readonly given: ConsumedRecord }
 
-/** How often an undecodable record checks whether the earlier ones are handled. */
+/** The backoff while an undecodable record waits for the earlier records to be handled. */
 const AWAIT_EARLIER = { backoffMs: 10, backoffMaxMs: 1_000 }
 
 /** Calls a handler for the tasks of a fetch loop, concurrently, until the consumer stops; see `GroupConsumer.run`. */
@@ -48,14 +48,18 @@ export async function runHandler<K, V>(
   const backups = attempts > 1 || retries !== null || deadLetters !== null ? new RecordBackups() : null
   let running = 0
 
-  /** Resolves with the time of the next attempt, or with null when that is scheduled or the record is a dead letter. Rejects otherwise. */
+  /**
+   * Handles a failed attempt. Resolves with the time of the next attempt, or with null if the record was scheduled for
+   * a delayed retry or dead-lettered. Rejects if neither is possible.
+   */
   const afterFailure = async (
     { cursor, entry }: Task,
     retried: Retried,
     { error, given }: Failure,
   ): Promise<number | null> => {
     const { failures, record } = retried
-    // Operators skip to the offset after a `DecodingError`. With key order, records before it may not be handled yet.
+    // Report a `DecodingError` only once all earlier records are handled, because operators respond by skipping past
+    // its offset. With key order, earlier records may still be in progress.
     const isUndecodable = error instanceof DecodingError && error.record === given
     if (isUndecodable && deadLetters === null && cursor.queue.entries.oldest !== entry)
       return world.now() + backoff({ world, ...AWAIT_EARLIER }, entry.failures)
@@ -65,11 +69,11 @@ export async function runHandler<K, V>(
     if (retries !== null && !isFinal(error) && (await retries.scheduleOrRecreate(retried, error))) return null
     if (retries === null && failures + 1 < attempts && !isFinal(error))
       return world.now() + backoff({ world, backoffMs, backoffMaxMs }, failures)
-    // The group is stuck in its retry topic, not at the original record.
+    // Report the position in the retry topic, because that is where the group is stuck.
     if (deadLetters === null && isUndecodable && record !== entry.records[0])
       throw new DecodingError(entry.records[0] as ConsumedRecord, error.part, error.cause)
     if (deadLetters === null) throw error
-    // The failure may be caused by the shutdown. The record is redelivered at the next start.
+    // The shutdown may have caused the failure, so do not dead-letter the record. It is redelivered at the next start.
     if (signal.aborted) return 0
     await deadLetters.write(record, { error, attempts: failures + 1 })
     return null
@@ -107,12 +111,12 @@ export async function runHandler<K, V>(
   await deadLetters?.check().catch((error: unknown) => {
     if (!signal.aborted) deps.fail(error)
   })
-  // Also while the consumer closes, because it may have records to drain.
+  // Keep dispatching while the consumer closes, because it may have records to drain.
   void fetchLoop.until(begin)
   await closeWhenStopped(deps, [deadLetters, retries])
 }
 
-/** The writers close after the consumer, because the records that it drains may need them. */
+/** Closes the consumer first and the writers last, because records that fail during the drain still need them. */
 async function closeWhenStopped<K, V>(
   { fetchLoop, close }: RunDeps<K, V>,
   writers: readonly (DeadLetterWriter | DelayedRetries | null)[],
@@ -125,10 +129,13 @@ async function closeWhenStopped<K, V>(
   }
 }
 
-/** `fetched` differs from `raw` for a delayed retry: it is the record in the retry topic. */
+/**
+ * A handler of undecoded records. For a delayed retry, `raw` is the original record and `fetched` is the record in the
+ * retry topic. Otherwise they are the same.
+ */
 export type RawHandler = (raw: ConsumedRecord, fetched: ConsumedRecord, context: HandlerContext) => unknown
 
-/** A handler of raw records: it decodes them for the application's handler, in a span if tracing is enabled, and reports each attempt. */
+/** Wraps the application's handler to decode each record, trace the call if enabled, and report each attempt. */
 export function observedHandler<K, V>(
   { cluster, group, decoder }: Pick<RunDeps<K, V>, 'cluster' | 'group' | 'decoder'>,
   handler: RecordHandler<K, V>,

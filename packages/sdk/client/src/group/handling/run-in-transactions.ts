@@ -15,7 +15,7 @@ import { CallSizes } from './call-sizes.ts'
 import type { HandlerContext } from './options.ts'
 import { type Call, TransactionAttempts } from './transaction-attempts.ts'
 
-/** Handles records and sends others in the same transaction. */
+/** Handles input records and sends output records in the same transaction. */
 export type TransactionHandler<K, V, OutK, OutV> = (
   records: readonly ConsumedRecord<K, V>[],
   transaction: Transaction<OutK, OutV>,
@@ -28,7 +28,7 @@ export interface TransactionDeps<K, V> {
   readonly progress: GroupProgress
   /** Aborted when the consumer begins to close. */
   readonly signal: AbortSignal
-  /** Aborted when the consumer no longer waits for the handler, at the deadline of its close at the latest. */
+  /** Aborted when the consumer stops waiting for the handler, at the latest when `close` times out. */
   readonly closed: AbortSignal
 }
 
@@ -48,7 +48,8 @@ export async function handleInTransactions<K, V, OutK, OutV>(
   let failedAt = Number.NEGATIVE_INFINITY
   const sizes = new CallSizes(producer.transactionTimeoutMs)
   const attempts = new TransactionAttempts()
-  // A handler that gives up after some attempts must not give up the neighbors of a failing batch.
+  // Retry log batches one at a time, so that a handler that gives up on a failing batch does not drop its neighbors
+  // too.
   const targetRecords = ({ owner }: Cursor, offset: number): number =>
     attempts.next(owner, offset) > 1 ? 1 : sizes.next(owner)
   for await (const first of { [Symbol.asyncIterator]: () => loop.batches({ yieldsSkipped: true, targetRecords }) }) {
@@ -86,12 +87,13 @@ export async function handleInTransactions<K, V, OutK, OutV>(
       failedAt = world.now()
       sizes.reset()
       for (const call of calls) attempts.aborted(call)
-      // If the handler has thrown it, it is about another producer, whose records a second call could write twice.
+      // An unknown outcome thrown by the handler concerns a different producer. Calling the handler again could then
+      // write that producer's records twice.
       if (isUndecided(error) && !hasHandlerFailed) {
         await awaitOutcome(producer, error, { world, signal: closed })
         continue
       }
-      // Even if the transaction could not begin.
+      // Report the abort even if the transaction never began.
       progress.aborted()
       if (closed.aborted) continue
       if (stopsRun(error, calls)) throw error
@@ -104,7 +106,10 @@ function offsetRange(records: readonly { readonly offset: number }[]): Pick<Call
   return { first: records[0]?.offset as number, last: records.at(-1)?.offset as number }
 }
 
-/** A handler that seeks and then throws skips its batch. The abort still undoes the seek if it must redeliver earlier batches of the partition. */
+/**
+ * Preserves a seek made by a handler that then throws, so that its batch is skipped. The abort still undoes the seek if
+ * earlier batches of the partition must be redelivered.
+ */
 function keepSeek({ owner, queue, isLive }: Cursor): void {
   if (!isLive && owner.firstUncommitted?.offset === queue.handled) owner.firstUncommitted = null
 }
@@ -120,13 +125,13 @@ async function awaitOutcome<K, V>(
 ): Promise<void> {
   for (let failures = 0; !signal.aborted; failures++)
     try {
-      // Each transaction resolves the previous one first.
+      // Run an empty transaction, because starting one first resolves the outcome of the previous transaction.
       return await orAborted(
         producer.transaction(() => undefined),
         signal,
       )
     } catch (error) {
-      // An abort by the cluster is also reported as such an error.
+      // A `TimeoutError` is retried too, because it can mean that the cluster aborted the transaction.
       if (!isRetriable(error) && !(error instanceof TimeoutError)) throw undecided
       await sleep(world, backoff({ ...RETRY, world }, failures), signal)
     }

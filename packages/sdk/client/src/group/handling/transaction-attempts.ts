@@ -12,7 +12,10 @@ interface AbortedCall extends Call {
   aborts: number
 }
 
-/** Counts the attempts of `runInTransactions` by offset, because aborted records can return in other batches. */
+/**
+ * Counts the attempts of `runInTransactions` per offset, because aborted records may be batched differently when
+ * redelivered.
+ */
 export class TransactionAttempts {
   private readonly calls = new WeakMap<OwnedPartition, readonly AbortedCall[]>()
 

@@ -21,7 +21,7 @@ export interface RebalanceListener {
 export interface ReconcilerDeps {
   readonly listener: RebalanceListener
   readonly signal: AbortSignal
-  /** Never throws. */
+  /** Reports an assignment change. It must not throw. */
   readonly onRebalance: (change: PartitionsChange) => void
   readonly onStep: (step: ReconcileStep) => void
   readonly fail: (error: Error) => void
@@ -45,12 +45,12 @@ export class AssignmentReconciler {
     this.deps = deps
   }
 
-  /** Includes the partitions that are being revoked. */
+  /** The owned partitions, including those that are being revoked. */
   get owned(): readonly TopicPartition[] {
     return [...this.held.values()]
   }
 
-  /** Returns a function that is true until all partitions are lost. */
+  /** Returns a predicate that stays true until the member next loses all its partitions. */
   lease(): () => boolean {
     const { losses } = this
     return () => losses === this.losses
@@ -73,7 +73,7 @@ export class AssignmentReconciler {
     this.target = new Map([...this.target].filter(([name]) => this.held.has(name)))
   }
 
-  /** Another member may already read these partitions, so nothing is committed. */
+  /** Drops all partitions without committing, because another member may already be reading them. */
   loseAll(): void {
     const lost = this.owned
     this.losses++
@@ -98,7 +98,7 @@ export class AssignmentReconciler {
     this.running = false
   }
 
-  /** False when there is nothing left to change. */
+  /** Performs one reconciliation step. Resolves with false when there is nothing left to change. */
   private async step(): Promise<boolean> {
     const { losses } = this
     this.hasNewTarget = false

@@ -4,14 +4,14 @@ import type { Subscription } from './subscription-messages.ts'
 
 export interface AssignorMember extends Subscription {
   readonly memberId: string
-  /** Static members keep their position when they restart. */
+  /** The static member's ID, which keeps its position in the sort order stable across restarts. */
   readonly instanceId: string | null
 }
 
 /** Partitions by member id. */
 export type Assignments = Map<string, TopicPartition[]>
 export type AssignorName = 'cooperative-sticky' | 'range'
-/** The cost for a member to take over a partition. At 1 or more it gets the partition only if it is unowned. */
+/** The cost of moving a partition to a member. At a cost of 1 or more, only an unowned partition is assigned to it. */
 export type CostFunction = (partition: TopicPartition, member: AssignorMember, all: readonly AssignorMember[]) => number
 /** The partitions of a topic, in order. */
 type PartitionLookup = (topic: string) => readonly number[]
@@ -28,8 +28,8 @@ export const ASSIGNORS: Readonly<Record<AssignorName, AssignFunction>> = {
 }
 
 /**
- * Gives each member of a topic a range of consecutive partitions; the first members get one more where the number does not divide evenly. Topics
- * with the same members and numbers of partitions are assigned identically.
+ * Assigns each subscriber of a topic a range of consecutive partitions. If they do not divide evenly, the first members
+ * get one extra. Topics with the same subscribers and partition count are assigned identically.
  */
 function assignRange(members: readonly AssignorMember[], partitionsOf: PartitionLookup): Assignments {
   const assignments: Assignments = new Map(members.map(({ memberId }) => [memberId, []]))
@@ -99,12 +99,15 @@ function assignSticky(
 
 /** A member that can read a partition. */
 interface Candidate {
-  /** The partitions that it has. */
+  /** The partitions assigned to the member so far. */
   readonly partitions: TopicPartition[]
   readonly cost: number
 }
 
-/** Moves one partition to a member that has at least two fewer, at the lowest cost. Returns false when there is none. */
+/**
+ * Makes the cheapest move of a partition to a member with at least two fewer partitions than its owner. Returns false
+ * if there is no such move.
+ */
 function moveOne(assignments: Assignments, candidatesOf: (partition: TopicPartition) => readonly Candidate[]): boolean {
   for (const partitions of [...assignments.values()].toSorted((a, b) => b.length - a.length)) {
     let best: { readonly at: number; readonly candidate: Candidate } | null = null
@@ -121,8 +124,8 @@ function moveOne(assignments: Assignments, candidatesOf: (partition: TopicPartit
 }
 
 /**
- * The current owner of each partition, even if the member no longer subscribes to the topic: it has yet to revoke the partition. If two members claim one, the
- * one with the later generation wins.
+ * Returns the current owner of each partition. A member that has unsubscribed from a topic remains the owner until it
+ * revokes the partition. If two members claim a partition, the later generation wins.
  */
 function currentOwners(members: readonly AssignorMember[]): ReadonlyMap<string, string> {
   const owners = new Map<string, string>()
@@ -161,7 +164,7 @@ export interface SharedWork {
   refresh(names: readonly string[], owned?: readonly TopicPartition[]): Promise<void>
   /** Whether the list of parts is unknown or stale. */
   isStale(name: string): boolean
-  /** Sorted. */
+  /** Returns the part numbers of a resource, sorted. */
   listPartitions(name: string): readonly number[]
   readonly costOf: CostFunction
   /** The user data that this member sends to the leader. */
@@ -170,6 +173,6 @@ export interface SharedWork {
   groupData(members: readonly AssignorMember[], assignments: Assignments): Uint8Array | null
   /** Called with the leader's user data, before the new parts are started. */
   assigned(groupData: Uint8Array | null): void
-  /** The group no longer knows this member. */
+  /** Called when the group no longer knows this member. */
   lost(): void
 }

@@ -37,13 +37,13 @@ const RETRY_MS = 500
 const UNANSWERED_COMMIT = 'an offset commit got no response'
 
 export interface ClassicDeps extends MembershipDeps {
-  /** For requests that wait for other members, and so block later requests on their connection. */
+  /** Separate connections for requests that wait for other members, which would block any request behind them. */
   readonly joinCoordinators: Pick<Coordinators, 'send'>
-  /** Default: the partitions of topics. */
+  /** The resources that the group assigns. Defaults to topic partitions. */
   readonly work?: SharedWork
-  /** While false, a member that the group has removed stays out of it. */
+  /** A member that was removed from the group does not rejoin while this returns false. */
   readonly mayJoin?: () => boolean
-  /** Never throws. */
+  /** Observes membership events. It must not throw. */
   readonly onMembership?: ((event: MembershipEvent) => void) | undefined
 }
 
@@ -72,7 +72,7 @@ export class ClassicProtocolMember implements Membership {
   private memberId = ''
   private generation = NO_GENERATION
   private rejoinNeeded = true
-  /** From a completed join until the next rebalance begins. */
+  /** True from the end of a join until the next rebalance begins. */
   private isStable = false
   /** Whether the group has ever accepted this member. Until then, an error is probably a misconfiguration, and stops the consumer. */
   private hasJoined = false
@@ -109,7 +109,7 @@ export class ClassicProtocolMember implements Membership {
     this.requestRejoin('the subscription changed')
   }
 
-  /** Revoked partitions can be assigned only in the next generation. */
+  /** Rejoins after a revocation, because revoked partitions can be reassigned only in the next generation. */
   onReconcileStep(step: ReconcileStep): void {
     if (step === 'revoked') this.requestRejoin('the member revoked partitions')
   }
@@ -146,7 +146,7 @@ export class ClassicProtocolMember implements Membership {
   }
 
   private async sendLeave(reason: string, signal: AbortSignal): Promise<void> {
-    // A static member keeps its partitions until its session expires.
+    // A static member does not leave, so that it keeps its partitions until its session expires.
     if (this.memberId === '' || this.settings.instanceId !== null) return
     const { group: groupId } = this.settings
     const { memberId } = this
@@ -194,7 +194,7 @@ export class ClassicProtocolMember implements Membership {
 
   private async stayOut(): Promise<void> {
     const { session, signal } = this.deps
-    // There is nothing left to lose, and the handler may be waiting for this answer.
+    // Confirm the session: the member has no partitions left to lose, and a handler may be awaiting confirmation.
     session.confirmed(session.now(), Number.POSITIVE_INFINITY)
     await this.wakeUp.wait(RETRY_MS, signal)
   }
@@ -219,7 +219,10 @@ export class ClassicProtocolMember implements Membership {
     return { ...response, sentMs }
   }
 
-  /** A member keeps consuming while it waits for the others, so it must confirm that it is still in the group. Never rejects. */
+  /**
+   * Sends heartbeats during a join. The member keeps consuming while it waits for the other members, so it must confirm
+   * that it is still in the group. Never rejects.
+   */
   private async heartbeatUntil(joined: AbortSignal): Promise<void> {
     const { cluster, reconciler, session } = this.deps
     for (;;) {
@@ -235,7 +238,8 @@ export class ClassicProtocolMember implements Membership {
     const { reconciler } = this.deps
     const { assignor } = this.settings
     this.beginRebalance()
-    // The other assignors are eager: every member revokes all its partitions first. `onReconcileStep` then requests the join again.
+    // All assignors except `cooperative-sticky` are eager, so the member first revokes all its partitions.
+    // `onReconcileStep` then requests the join again.
     const revokesAll = assignor !== 'cooperative-sticky' || this.onIdReleased !== null
     if (revokesAll && reconciler.owned.length > 0) return reconciler.setTarget([])
     // The leader may immediately reassign what this member does not list as owned.
@@ -277,8 +281,8 @@ export class ClassicProtocolMember implements Membership {
     assignment: readonly TopicPartition[],
   ): void {
     const { memberId, generation } = this
-    // The assignors of kafkajs deal the leader's topics to all members, whatever these subscribe to. A static
-    // member can get the topics that it read before its restart.
+    // Ignore topics that this member does not subscribe to. KafkaJS assignors distribute the leader's topics to all
+    // members, and a static member can be assigned the topics that it read before its restart.
     const subscribed = new Set(this.topics)
     this.isStable = true
     this.deps.reconciler.setTarget(assignment.filter(({ topic }) => subscribed.has(topic)))
@@ -292,7 +296,7 @@ export class ClassicProtocolMember implements Membership {
     })
   }
 
-  /** Whether an error requires this member to rejoin, which it then does. Throws other errors. */
+  /** Rejoins and returns true if the response's error requires a rejoin. Throws for any other error. */
   private rejoinOnError(response: ErrorFields): boolean {
     const { errorCode } = response
     if (reactionTo(errorCode) === 'join') this.fenced()
@@ -326,7 +330,8 @@ export class ClassicProtocolMember implements Membership {
     const options = { timeoutMs: rebalanceTimeoutMs + responseTimeoutMs(this.deps.cluster), signal }
     const isNew = this.memberId === '' && instanceId === null
     if (!isNew) return joinCoordinators.send(groupId, JoinGroupApi, request, options)
-    // A new member gets its id first. It needs the id to leave, even if it closes before the response: otherwise the group would wait for it.
+    // Remember the new member ID even if the consumer closes before the response arrives. The member needs the ID to
+    // leave, or the group would wait for it.
     const sent = (response: Promise<JoinGroupResponse>): void => {
       const learn = ({ memberId }: JoinGroupResponse): void => void (this.memberId = memberId)
       this.idRequest = response.then(learn, () => undefined)

@@ -23,9 +23,12 @@ import { WakeUp } from './wake-up.ts'
 const JOIN = 0
 const LEAVE = -1
 const LEAVE_STATIC = -2
-/** The broker does not report the session timeout, which is at least this long, and at least several heartbeat intervals. */
+/**
+ * A lower bound for the session timeout, which the broker does not report. The timeout is also assumed to span several
+ * heartbeat intervals.
+ */
 const MIN_SESSION_MS = 6_000
-/** Used until the first response reports the interval. */
+/** The heartbeat interval until the first response reports the real one. */
 const FIRST_INTERVAL_MS = 1_000
 
 type AssignedById = readonly { readonly topicId: string; readonly partitions: readonly number[] }[]
@@ -43,13 +46,16 @@ export class ConsumerProtocolMember implements Membership {
   /** The content of the last heartbeat, as a string. */
   private lastSent = { topics: '', owned: '' }
   private hasResponse = false
-  /** Join requests that may have added this member to the group, although no response confirms it. */
+  /** The number of join requests that may have succeeded although no response confirmed them. */
   private unconfirmedJoins = 0
   /** The code of the last warning about why this member cannot join. */
   private warned = ''
-  /** An assignment that names a topic which this client does not know yet: the coordinator sends it only once. */
+  /**
+   * An assignment with a topic that this client does not know yet. It is kept because the coordinator sends it only
+   * once.
+   */
   private unresolved: AssignedById | null = null
-  /** Of the topics that were assigned, which may have been deleted since. */
+  /** The IDs of the topics that were assigned to this member, including topics that have since been deleted. */
   private readonly topicIds = new Map<string, string>()
   /** Set while the member is giving up its ID. */
   private onIdReleased: (() => void) | null = null
@@ -76,7 +82,9 @@ export class ConsumerProtocolMember implements Membership {
     this.wakeUp.wake()
   }
 
-  /** The owned partitions have changed. The coordinator waits for this acknowledgement before it reassigns them. */
+  /**
+   * Reports changed ownership in an immediate heartbeat, which the coordinator awaits before reassigning partitions.
+   */
   onReconcileStep(): void {
     this.wakeUp.wake()
   }
@@ -129,12 +137,12 @@ export class ConsumerProtocolMember implements Membership {
     }
   }
 
-  /** Resolves with the time until the next one. */
+  /** Sends a heartbeat, and resolves with the delay until the next one. */
   private async heartbeat(): Promise<number> {
     const sentMs = this.deps.session.now()
     const { epoch } = this
     const response = await this.sendHeartbeat(epoch, this.deps.signal)
-    // A commit was rejected meanwhile, because the group no longer knows this member. The response belongs to its earlier membership.
+    // Ignore a stale response: a rejected commit has meanwhile shown that the group no longer knows this member.
     if (this.epoch !== epoch) return 0
     const { errorCode, memberEpoch, heartbeatIntervalMs, assignment } = response
     if (errorCode === ErrorCode.UNRELEASED_INSTANCE_ID) return this.waitForInstanceId()
@@ -153,13 +161,16 @@ export class ConsumerProtocolMember implements Membership {
     return this.unresolved === null ? heartbeatIntervalMs : Math.min(FIRST_INTERVAL_MS, heartbeatIntervalMs)
   }
 
-  /** The session of a killed process expires soon. But if a running member has the same id, this one waits for as long as that one runs. */
+  /**
+   * Waits for another member to release the instance ID. If that member was killed, its session expires soon. If it is
+   * still running, the wait lasts until it stops.
+   */
   private waitForInstanceId(): number {
     const problem = `another member with the instanceId "${this.settings.instanceId}" has not left. This consumer gets no partitions until that one leaves or its session expires. Give each running consumer its own instanceId.`
     return this.waitWithWarning('MILLRACE_INSTANCE_ID_IN_USE', problem)
   }
 
-  /** A classic group that the coordinator cannot convert accepts this member when its other members have left. */
+  /** Waits for the members of a classic group to leave, if the coordinator cannot convert the group to KIP-848. */
   private waitForGroup({ errorMessage }: ConsumerGroupHeartbeatResponse): number {
     const problem = `it does not currently accept members with the KIP-848 protocol (${errorMessage ?? 'it is of another type'}). This consumer gets no partitions until the other members have left. Use protocol: 'classic', or another group.`
     return this.waitWithWarning('MILLRACE_GROUP_REFUSES', problem)
@@ -187,13 +198,13 @@ export class ConsumerProtocolMember implements Membership {
   private async joining(pending: Promise<ConsumerGroupHeartbeatResponse>): Promise<void> {
     this.unconfirmedJoins++
     const errorCode = await pending.then((response) => response.errorCode).catch(() => null)
-    // The coordinator can return its other errors after it has persisted the new member.
+    // Only this error proves that the join failed. Other errors can occur after the new member was persisted.
     if (errorCode === ErrorCode.COORDINATOR_LOAD_IN_PROGRESS) this.unconfirmedJoins--
   }
 
   /**
-   * Contains only what has changed, but everything if the last response was lost: it may have carried an assignment, which the coordinator resends only for
-   * a full request.
+   * Builds a heartbeat with only the changed fields. After a lost response it includes all fields, because only a full
+   * request makes the coordinator resend the assignment.
    */
   private request(epoch: number, version: number): ConsumerGroupHeartbeatRequest {
     const { group: groupId, instanceId, rebalanceTimeoutMs } = this.settings
@@ -211,7 +222,7 @@ export class ConsumerProtocolMember implements Membership {
       rackId: null,
       rebalanceTimeoutMs: isFullRequest ? timerMs(rebalanceTimeoutMs) : -1,
       subscribedTopicNames: before?.topics === current.topics ? null : [...this.topics],
-      // Apache Kafka would keep the pattern of another client that had this instance ID, and assign its topics.
+      // Clear the pattern. Apache Kafka would otherwise keep the pattern of the previous client with this instance ID.
       subscribedTopicRegex: epoch === JOIN && instanceId !== null && version >= 1 ? '' : null,
       serverAssignor: null,
       topicPartitions: before?.owned === current.owned ? null : this.byId(owned),
@@ -226,8 +237,8 @@ export class ConsumerProtocolMember implements Membership {
   }
 
   /**
-   * Assignments identify topics by id. The coordinator may know a new or recreated topic before this client does: its partitions are added later, and
-   * the others are read meanwhile.
+   * Applies an assignment, which identifies topics by ID. If this client does not know a new or recreated topic yet,
+   * that topic's partitions are added later, and the rest start now.
    */
   private async applyAssignment(assigned: AssignedById): Promise<void> {
     const { cluster, reconciler } = this.deps
@@ -250,7 +261,7 @@ export class ConsumerProtocolMember implements Membership {
     this.unresolved = known.length < assigned.length ? assigned : null
   }
 
-  /** Includes topics that are temporarily unknown to a broker. */
+  /** Maps topic IDs to names, including topics that are temporarily unknown to a broker. */
   private namesById(): ReadonlyMap<string, string> {
     const { cluster } = this.deps
     const present = this.topics.map((topic) => [cluster.cachedTopic(topic)?.topicId ?? '', topic] as const)

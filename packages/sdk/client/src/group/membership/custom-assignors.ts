@@ -11,23 +11,26 @@ export interface AssignorInput {
   readonly members: readonly {
     readonly memberId: string
     readonly instanceId: string | null
-    /** Empty if `metadata` is not a subscription of Kafka's consumer protocol. */
+    /** The subscribed topics. Empty if `metadata` is not in the format of Kafka's consumer protocol. */
     readonly topics: readonly string[]
-    /** The bytes with which the member has joined. */
+    /** The protocol metadata from the member's JoinGroup request. */
     readonly metadata: Uint8Array
   }[]
   /** The partitions of each topic that any member subscribes to. `client.cachedMetadata` has their leaders and replicas. */
   readonly partitions: ReadonlyMap<string, readonly number[]>
 }
 
-/** By member id: its partitions, or an encoded assignment of Kafka's consumer protocol. A member that is left out gets nothing. */
+/**
+ * Maps each member ID to its partitions, or to an assignment encoded in Kafka's consumer protocol. Omitted members get
+ * no partitions.
+ */
 export type AssignorResult = ReadonlyMap<string, readonly TopicPartition[] | Uint8Array>
 
 /** A partition assignor for classic groups. It is eager: all members release all their partitions before it is called. */
 export interface Assignor {
-  /** The group chooses a name that all its members offer. */
+  /** The assignor's protocol name. The group chooses an assignor that all its members support. */
   readonly name: string
-  /** The bytes to join with, requested for every join. Default: a subscription of Kafka's consumer protocol. */
+  /** Returns the protocol metadata for each JoinGroup request. Default: a subscription in Kafka's consumer protocol. */
   metadata?(topics: readonly string[]): Uint8Array
   /**
    * Distributes the partitions among the members. It is called in the group's leader. An error stops the consumer,
@@ -42,7 +45,10 @@ export const ASSIGNOR: argument.Validator = objectOf<Assignor>(
   { open: true },
 )
 
-/** Deals the partitions of all topics to the members in turn, and skips members that do not subscribe to a topic. It has the name that Java and librdkafka use. */
+/**
+ * Assigns the partitions of all topics round-robin, skipping members that do not subscribe to a topic. Its protocol
+ * name is the same as in Java and librdkafka.
+ */
 export const roundRobinAssignor = {
   name: 'roundrobin',
   assign({ members, partitions }: AssignorInput): ReadonlyMap<string, readonly TopicPartition[]> {

@@ -6,13 +6,13 @@ import { runAssignor } from './custom-assignors.ts'
 import { encodeAssignment } from './subscription-messages.ts'
 import { Subscriptions } from './subscriptions.ts'
 
-/** The topics of all members, which need not be those of the leader. */
+/** The inputs of the last assignment. `topics` covers all members, whose subscriptions may differ from the leader's. */
 interface AssignmentSnapshot {
   readonly topics: readonly string[]
   readonly partitions: string
   /**
-   * The partition counts in the cached metadata. A custom assignor may go by these, and so leave out a topic that is
-   * missing for a moment.
+   * The partition counts in the cached metadata. A custom assignor that relies on the cache may have omitted a topic
+   * that was briefly missing from it.
    */
   readonly cachedCounts: readonly (readonly [topic: string, count: number])[]
 }
@@ -23,7 +23,7 @@ export class GroupLeader {
   private readonly work: SharedWork
   private readonly assignor: GroupSettings['assignor']
   private readonly subscriptions: Subscriptions
-  /** What this member has assigned, or null if another member leads the group. */
+  /** The inputs of this member's last assignment, or null if another member leads the group. */
   private assignmentSnapshot: AssignmentSnapshot | null = null
 
   constructor(cluster: Cluster, work: SharedWork, { group, assignor }: Pick<GroupSettings, 'group' | 'assignor'>) {
@@ -55,7 +55,7 @@ export class GroupLeader {
   ): Promise<{ memberId: string; assignment: Uint8Array }[]> {
     const { work, assignor } = this
     const isCustom = typeof assignor !== 'string'
-    // Custom assignors write version numbers of their own before the fields of version 0, or another format.
+    // Decode only version 0 for custom assignors, which write their own version numbers or use another format.
     const subscribed = this.subscriptions.read(members, isCustom ? 0 : undefined)
     const topics = [...new Set([...subscribed.flatMap((member) => member.topics), ...(isCustom ? ownTopics : [])])]
     await work.refresh(
@@ -79,8 +79,8 @@ export class GroupLeader {
   }
 
   /**
-   * A fingerprint of the partitions of these topics. The count and the last one of each are enough: partitions are
-   * numbered from 0 on without gaps, apart from some that only their members know.
+   * Returns a fingerprint of these topics' partitions. Each topic's partition count and highest number suffice, because
+   * partitions are numbered without gaps, except for those known only from members' claims.
    */
   private partitionsFingerprint(topics: readonly string[]): string {
     return topics

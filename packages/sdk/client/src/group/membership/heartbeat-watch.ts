@@ -1,9 +1,12 @@
 import type { ClientTimer, ClientWorld } from '../../world.ts'
 
-/** The fraction of the session timeout after which an unconfirmed member gives up, so that it has stopped before others take over. */
+/**
+ * A member without a heartbeat response gives up its work after this fraction of the session timeout, so that it has
+ * stopped before other members take over.
+ */
 const EXPIRY_FRACTION = 0.6
 const CHECKS_PER_SESSION = 20
-/** Enough heartbeats per session that a response may be late or lost. */
+/** The number of heartbeats per session timeout, enough to tolerate a late or lost response. */
 const HEARTBEATS = 10
 /** The limit of heartbeats in flight. More would add no information. */
 const MAX_OPEN = 5
@@ -14,13 +17,14 @@ export interface WatchedMember {
   readonly heartbeat: () => Promise<unknown>
   /** The coordinator has been unresponsive for too long: the member must drop its assignment. */
   readonly expired: () => void
-  /** Its wall clock is used, because monotonic clocks stop while the machine is suspended. */
+  /** The watch uses the wall clock, because monotonic clocks stop while the machine is suspended. */
   readonly world: Pick<ClientWorld, 'wallMs' | 'every' | 'afterReading'>
 }
 
 /**
- * Detects that the coordinator has not responded for too long, even if this machine was suspended. Its heartbeats do not wait for each other, nor for the member,
- * whose own requests may wait for other members: on a busy machine a response can take seconds.
+ * Detects that the coordinator has not responded for too long, even if this machine was suspended. The watch sends its
+ * own heartbeats, because the member's requests may be waiting for other members. Heartbeats may overlap, because a
+ * response can take seconds on a busy machine.
  */
 export class HeartbeatWatch {
   private readonly member: WatchedMember
@@ -38,17 +42,17 @@ export class HeartbeatWatch {
     ]
   }
 
-  /** Returns the current time, for `confirmed`. */
+  /** Returns the current time, to be passed to `confirmed` later. */
   now(): number {
     return this.member.world.wallMs()
   }
 
-  /** The coordinator has confirmed this member in response to a request sent at this time. */
+  /** Records that the coordinator confirmed this member in response to a request sent at `sentMs`. */
   confirmed(sentMs: number): void {
     this.confirmedMs = Math.max(this.confirmedMs ?? sentMs, sentMs)
   }
 
-  /** The member has lost its parts, and starts over. */
+  /** Resets the watch after the member has lost its assignment. */
   forget(): void {
     this.confirmedMs = null
   }
@@ -60,7 +64,10 @@ export class HeartbeatWatch {
     this.member.expired()
   }
 
-  /** Expires the member if others may already own its work. After a process pause, other code runs before the watch's timers. */
+  /**
+   * Expires the member if other members may already own its work. Callers need this after a process pause, when their
+   * code can run before the watch's timers.
+   */
   checkSession(): void {
     if (this.silentMs >= this.member.sessionTimeoutMs) this.check()
   }
@@ -73,12 +80,15 @@ export class HeartbeatWatch {
   private get silentMs(): number {
     if (this.confirmedMs === null) return 0
     const nowMs = this.member.world.wallMs()
-    // The clock was set back.
+    // Clamp the time in case the clock was set back.
     this.confirmedMs = Math.min(this.confirmedMs, nowMs)
     return nowMs - this.confirmedMs
   }
 
-  /** After a busy period timers fire first, so pending input is read before the member gives up. Any later, others may own its work. */
+  /**
+   * After a busy period, timers fire before I/O, so pending responses are read before the member gives up. Once the
+   * whole session timeout has passed, it gives up immediately, because others may own its work.
+   */
   private watch(): void {
     this.checkSession()
     this.member.world.afterReading(() => this.check())

@@ -38,7 +38,7 @@ export async function isAssignmentOutdated(
 
 interface DescribedMember {
   readonly topics: readonly string[]
-  /** The assigned partitions, and those that the member is revoking, after which it starts a rebalance itself. */
+  /** The member's assigned partitions, plus those it is revoking. It triggers a rebalance for the latter itself. */
   readonly partitions: readonly TopicPartition[]
 }
 
@@ -48,7 +48,7 @@ async function stableMembers(connection: Connection, groupId: string): Promise<r
   const [group] = groups
   checkResponse(group, `group ${groupId}`)
   if (group?.groupState !== 'Stable') return []
-  // Custom assignors write version numbers of their own before the fields of version 0.
+  // Custom assignors use the version 0 layout with their own version numbers, so decode only version 0.
   const maxVersion = group.protocolData === 'cooperative-sticky' ? undefined : 0
   return group.members.map(({ memberMetadata, memberAssignment }) => {
     const { topics, owned } = decodeSubscription(memberMetadata, maxVersion)

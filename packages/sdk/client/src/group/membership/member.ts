@@ -16,21 +16,22 @@ import { Session } from './session.ts'
 
 export interface MemberDeps {
   readonly cluster: Cluster
-  /** For heartbeats and commits. */
+  /** The coordinator connections for heartbeats and commits. */
   readonly coordinators: Coordinators
-  /** For requests that wait for other members. */
+  /** The connections for requests that wait for other members. */
   readonly joinPool: ConnectionPool
   readonly listener: RebalanceListener & { readonly hasLostBatches: boolean }
   readonly signal: AbortSignal
-  /** Never throws. */
+  /** Reports an assignment change. It must not throw. */
   readonly onRebalance: (change: PartitionsChange) => void
   readonly onMembership: ((event: MembershipEvent) => void) | undefined
   readonly fail: (error: Error) => void
 }
 
 /**
- * This consumer as a member of its group. A rebalance passes three objects: the `Membership` speaks the protocol that the broker supports and
- * receives an assignment, the `AssignmentReconciler` turns it into revocations and starts, and the `RebalanceListener` carries these out.
+ * This consumer as a member of its group. A rebalance involves three objects. The `Membership` speaks the group
+ * protocol and receives an assignment. The `AssignmentReconciler` works out which partitions to revoke and start. The
+ * `RebalanceListener` revokes and starts them.
  */
 export class Member {
   private readonly deps: MemberDeps
@@ -72,7 +73,8 @@ export class Member {
   async join(topics: readonly string[]): Promise<void> {
     this.topics = topics
     const { protocol, group } = this.settings
-    // Queried even if `protocol` is set: a consumer that cannot reach its coordinator at the start fails, whereas a running member waits.
+    // Query the coordinator even if `protocol` is set, so that startup fails if it is unreachable. A running member
+    // would wait instead.
     const isServed = await this.deps.coordinators.queryOne(group, async (connection) =>
       connection.supports(ConsumerGroupHeartbeatApi),
     )
@@ -90,21 +92,22 @@ export class Member {
   }
 
   /**
-   * Resolves when the member has revoked its partitions and given up its ID. The coordinator assigns them again only
-   * after it has fenced that ID's commits. A new epoch would not be enough, because a KIP-848 coordinator can accept
-   * earlier ones. It also resolves if the member leaves first.
+   * Revokes all partitions and gives up the member ID, so that the coordinator fences that ID's commits before it
+   * reassigns the partitions. A new epoch would not be enough, because a KIP-848 coordinator can accept commits from
+   * earlier epochs. Resolves when the ID is released or the member leaves.
    */
   async replaceIdentity(): Promise<void> {
     if (this.hasRevokedAll) return
     this.replacing ??= orAborted(new Promise<void>((done) => this.membership?.replaceIdentity(done)), this.deps.signal)
-    // The coordinator does not know of this revocation, so it would never time out a handler that hangs.
+    // Enforce the rebalance timeout here. The coordinator does not know of this revocation, so it cannot time out a
+    // hung handler.
     const timer = this.deps.cluster.world.after(timerMs(this.settings.rebalanceTimeoutMs), () => this.loseAll())
     await this.replacing.catch(() => undefined)
     timer.cancel()
     this.replacing = null
   }
 
-  /** The application has released all partitions, so that there is nothing left to lose. */
+  /** Records that the application has released all partitions, so none can be lost any more. */
   markAllRevoked(): void {
     this.hasRevokedAll = true
   }
@@ -119,7 +122,8 @@ export class Member {
     const { reconciler, session, settings, topics } = this
     if (protocol === 'classic') {
       const joinCoordinators = new Coordinators(cluster, joinPool)
-      // A stuck handler would block the new partitions, and its forced commit would carry a valid generation.
+      // Do not rejoin while a handler of a lost partition runs. It would block the new partitions, and a forced commit
+      // from it would carry a valid generation.
       const mayJoin = (): boolean => !this.deps.listener.hasLostBatches
       const deps = { cluster, coordinators, joinCoordinators, signal, reconciler, session, onMembership, mayJoin }
       this.membership = new ClassicProtocolMember(deps, settings, topics)
@@ -135,7 +139,7 @@ export class Member {
   }
 
   private failed(error: Error): void {
-    // Older brokers advertise the newer protocol's API, but serve it only if an operator has enabled it.
+    // Older brokers advertise the KIP-848 API even if the operator has not enabled it.
     const isUnsupported = error instanceof KafkaError && error.code === ErrorCode.UNSUPPORTED_VERSION
     if (isUnsupported && this.settings.protocol === 'auto' && this.membership instanceof ConsumerProtocolMember)
       return this.start('classic')

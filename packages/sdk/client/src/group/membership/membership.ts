@@ -10,7 +10,10 @@ import type { Session } from './session.ts'
 const RESPONSE_TIMEOUT_MS = 10_000
 const LEAVE_MS = 2_000
 
-/** How long a member waits for a response. A coordinator waits only for replication: one that takes longer is gone, and the session timeout keeps running. */
+/**
+ * How long a member waits for a response. A coordinator only waits for replication, so a slower one is presumed dead.
+ * Waiting longer would use up the session timeout.
+ */
 export function responseTimeoutMs({ options }: Cluster): number {
   return Math.min(RESPONSE_TIMEOUT_MS, options.requestTimeoutMs)
 }
@@ -18,7 +21,9 @@ export function responseTimeoutMs({ options }: Cluster): number {
 /** The identity of the member in a commit. */
 export type MemberIdentity = Omit<ConsumerGroupMetadata, 'instanceId'>
 
-/** What happens to a member of a classic group. `rebalancing` comes once between two joins, before partitions are released. */
+/**
+ * An event of a classic group member. `rebalancing` is emitted once between two joins, before partitions are released.
+ */
 export type MembershipEvent = { readonly memberId: string; readonly generation: number } & (
   | { readonly type: 'heartbeat' }
   | { readonly type: 'rebalancing' }
@@ -27,7 +32,7 @@ export type MembershipEvent = { readonly memberId: string; readonly generation: 
       readonly leaderId: string
       /** The name of the assignor that the group has chosen. */
       readonly assignor: string
-      /** All that the leader has assigned. Topics outside this member's subscription are listed, but not read. */
+      /** The full assignment from the leader. Topics outside this member's subscription are listed, but not read. */
       readonly assignment: readonly TopicPartition[]
     }
 )
@@ -40,14 +45,14 @@ export interface MembershipDeps {
   readonly session: Pick<Session, 'now' | 'confirmed'>
 }
 
-/** A member of the group, in one of the two protocols. */
+/** A group member that uses either the classic or the KIP-848 protocol. */
 export interface Membership {
   readonly identity: MemberIdentity
   start(): void
   onReconcileStep(step: ReconcileStep): void
-  /** The topics to read have changed. */
+  /** Replaces the subscribed topics. */
   subscribe(topics: readonly string[]): void
-  /** The coordinator rejected this member as unknown: it rejoins. */
+  /** Rejoins after the coordinator has rejected this member as unknown. */
   fenced(): void
   /** Revokes all partitions, gives up the member ID, calls `done`, and joins with a new ID. */
   replaceIdentity(done: () => void): void

@@ -17,7 +17,10 @@ export class Session {
   private readonly checkTimer: ClientTimer
   /** The send time of the last request that the coordinator responded to. */
   private confirmedMs = Number.NEGATIVE_INFINITY
-  /** Infinite before the first response and after the session has ended, because there is nothing to lose. */
+  /**
+   * The session timeout. It is infinite before the first response and after the session has ended, when the member has
+   * no partitions to lose.
+   */
   private lengthMs = Number.POSITIVE_INFINITY
   private current: PromiseWithResolvers<void> | null = null
   private isClosed = false
@@ -43,15 +46,15 @@ export class Session {
     return this.current.promise
   }
 
-  /** Returns the current time, for `confirmed`. */
+  /** Returns the current time, to be passed to `confirmed` later. */
   now(): number {
     const nowMs = this.world.wallMs()
-    // The clock was set back.
+    // Clamp the time in case the clock was set back.
     this.confirmedMs = Math.min(this.confirmedMs, nowMs)
     return nowMs
   }
 
-  /** The coordinator has responded to a request sent at this time; the session timeout is `lengthMs`. */
+  /** Records the coordinator's response to a request sent at `sentMs`. `lengthMs` is the session timeout. */
   confirmed(sentMs: number, lengthMs: number): void {
     this.confirmedMs = Math.max(this.confirmedMs, sentMs)
     this.lengthMs = lengthMs

@@ -7,7 +7,9 @@ import { sleep } from '../../world.ts'
 
 /** The interval of topic discovery. It is short, because users wait for the first records of a topic that they have just created. */
 const CHECK_INTERVAL_MS = 2_000
-/** If there are so many topics that listing them is slow, they are listed less often. */
+/**
+ * The discovery interval is at least this multiple of a listing's duration, so large clusters are listed less often.
+ */
 const INTERVAL_FACTOR = 50
 
 /** The names of the topics that a group reads: those that were given, and those that match a pattern now. */
@@ -15,33 +17,38 @@ export class SubscribedTopics {
   private readonly cluster: Cluster
   private readonly given: readonly (string | RegExp)[]
   private readonly isExcluded: (name: string) => boolean
-  /** The topics that match a pattern, and since when the brokers have stopped listing them; null while they do. */
+  /**
+   * Maps each topic that matches a pattern to the time it disappeared from the metadata, or null if it is still listed.
+   */
   private readonly matching = new Map<string, number | null>()
   /** The named topics that do not exist, and that the user has been warned about. */
   private readonly reported = new Set<string>()
   /** How long the last listing took. */
   private lastMs = 0
 
-  /** No pattern matches a topic for which `isExcluded` is true, nor the topic with the progress of sending its dead letters back. */
+  /** Patterns never match a topic for which `isExcluded` is true, nor that topic's `.sent-back` topic. */
   constructor(cluster: Cluster, given: readonly (string | RegExp)[], isExcluded = (_name: string): boolean => false) {
     this.cluster = cluster
     this.given = given
     this.isExcluded = isExcluded
   }
 
-  /** Whether the names can change. */
+  /** Whether the subscription has a pattern, in which case its topics can change. */
   private get hasPattern(): boolean {
     return this.given.some((topic) => topic instanceof RegExp)
   }
 
-  /** When to look for new topics again after a listing took this long. A single slow one was just waiting for a broker. */
+  /**
+   * Returns the delay until the next topic listing, given the last one's duration. A single slow listing is ignored,
+   * because it was probably waiting for a broker.
+   */
   pauseAfter(tookMs: number): number {
     const usualMs = Math.min(tookMs, this.lastMs)
     this.lastMs = tookMs
     return Math.min(this.cluster.options.metadataMaxAgeMs, Math.max(CHECK_INTERVAL_MS, INTERVAL_FACTOR * usualMs))
   }
 
-  /** Sorted. Internal topics never match a pattern. Rejects when no broker responds. */
+  /** Returns the sorted topic names. Internal topics never match a pattern. Rejects if no broker responds. */
   async names(): Promise<readonly string[]> {
     const names = this.given.filter((topic) => typeof topic === 'string')
     if (this.hasPattern) await this.updateMatching()
@@ -78,11 +85,11 @@ export class SubscribedTopics {
     }
   }
 
-  /** A group waits for a missing topic without an error, which would look like a topic without new records. */
+  /** Warns about topics that do not exist. The group waits for them silently, so they would just look idle. */
   private async warnOfMissing(signal: AbortSignal): Promise<void> {
     const { cluster, reported } = this
     for (const name of reported) if (cluster.cachedTopic(name) !== null) reported.delete(name)
-    // A retry topic is created again when it is needed.
+    // Skip retry topics, which are recreated on demand.
     const unknown = this.given
       .filter((name) => typeof name === 'string')
       .filter((name) => cluster.cachedTopic(name) === null && !reported.has(name) && !isDeliveryTopic(name))
@@ -95,12 +102,15 @@ export class SubscribedTopics {
     }
   }
 
-  /** Apache Kafka does not list the topics of delayed delivery as internal. */
+  /**
+   * Whether a pattern may match a topic. Delayed delivery topics are excluded by name, because Apache Kafka does not
+   * mark them as internal.
+   */
   private mayMatch(name: string): boolean {
     return !isDeliveryTopic(name) && !this.isExcluded(progressSource(name) ?? name)
   }
 
-  /** The responding broker may have stale metadata, so a missing topic is kept for a while. */
+  /** Refreshes the matching topics. A missing topic is kept for a while, because the broker's metadata may be stale. */
   private async updateMatching(): Promise<void> {
     const now = this.cluster.world.now()
     const listed = new Set<string>()
@@ -113,14 +123,17 @@ export class SubscribedTopics {
       else if (now - missingSince > UNKNOWN_TOPIC_TIMEOUT_MS && !listed.has(name)) dropped.push(name)
     for (const name of dropped) this.matching.delete(name)
     for (const name of listed) this.matching.set(name, null)
-    // Brokers list neither deleted topics nor denied ones.
+    // A topic also disappears from the listing when access is denied, so check for that and warn.
     const denial = dropped.length === 0 ? null : await deniedTopics(this.cluster, dropped).catch(() => null)
     if (denial !== null)
       this.cluster.world.warn('MILLRACE_NOT_AUTHORIZED', denial.with({ what: 'a pattern no longer matches' }).message)
   }
 }
 
-/** A coordinator denies a subscription without naming the topic. Resolves with such an error with the names, and with other errors as they are. */
+/**
+ * Adds the denied topics' names to a coordinator's authorization error, which omits them. Other errors are returned
+ * unchanged.
+ */
 export async function withTopicNames<E>(
   cluster: Cluster,
   topics: readonly string[],
@@ -131,7 +144,7 @@ export async function withTopicNames<E>(
   return denial ?? error.needing('read').with({ resourceNames: topics })
 }
 
-/** One error for all of these topics that the client may not even describe; null if there are none. */
+/** Returns a single error for all the given topics that the client may not describe, or null if there are none. */
 async function deniedTopics(cluster: Cluster, names: readonly string[]): Promise<AuthorizationError | null> {
   const denials = denialsAmong(names, await cluster.update(names))
   const [first] = denials.values()

@@ -17,7 +17,10 @@ export const CONSUMER_PROTOCOL = 'consumer'
 
 const ofTopic = struct({ topic: string, partitions: array(int32) })
 
-/** The subscription that a classic member sends to the leader of its group. Version 1 has the owned partitions, 2 their generation. */
+/**
+ * The subscription that a classic member sends to its group leader. Version 1 adds the owned partitions, and version 2
+ * their generation.
+ */
 const SubscriptionMessage = message({
   name: 'ConsumerProtocolSubscription',
   versions: [0, 2],
@@ -69,7 +72,7 @@ export function encodeAssignment({ partitions, userData }: Assignment): Uint8Arr
   return encodeVersioned(AssignmentMessage, 0, { topics: groupByTopic(partitions), userData })
 }
 
-/** No partitions for an empty assignment. */
+/** Decodes a member's assignment. Empty bytes mean no partitions. */
 export function decodeAssignment(bytes: Uint8Array): Assignment {
   if (bytes.length === 0) return { partitions: [], userData: null }
   const reader = new Reader(bytes)

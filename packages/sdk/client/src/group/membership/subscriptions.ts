@@ -10,7 +10,7 @@ const NOTHING: Subscription = { topics: [], owned: [], generation: -1 }
 export class Subscriptions {
   private readonly world: Pick<ClientWorld, 'warn'>
   private readonly group: string
-  /** The members of the last generation whose subscriptions could not be decoded: a warning was already emitted for them. */
+  /** The members of the last generation whose undecodable subscriptions have already caused a warning. */
   private unreadable: ReadonlySet<string> = new Set()
 
   constructor(world: Pick<ClientWorld, 'warn'>, group: string) {

@@ -8,17 +8,18 @@ import { CONSUMER_PROTOCOL } from './subscription-messages.ts'
 interface Topic {
   /** The partition count that the brokers report. */
   known: number
-  /** Other partitions that members own, or that the brokers reported before. Sorted. */
+  /** The sorted partitions that the brokers do not report now, but reported earlier or that members own. */
   missing: readonly number[]
-  /** Since when there have been such partitions. */
+  /** The time since which `missing` has been non-empty. */
   missingSince: number | null
-  /** Those that the brokers did not confirm in time. That members still own them no longer proves that they exist. */
+  /** The missing partitions that the brokers did not confirm in time. Members' claims to own them are ignored. */
   refuted: ReadonlySet<number>
 }
 
 /**
- * The partitions of topics, as the leader of a classic group assigns them. A broker with stale metadata may not know a topic, or its last partitions, that members already
- * read: they keep these until the brokers have not known them for a while. A member's claim proves nothing about any other partition.
+ * The topic partitions that the leader of a classic group assigns. A broker with stale metadata may omit partitions
+ * that members already read, so members keep them until they have been missing for a while. A member's claim counts
+ * only for that partition, and does not imply that any other exists.
  */
 export class TopicPartitions implements SharedWork {
   readonly protocolType = CONSUMER_PROTOCOL

@@ -1,21 +1,24 @@
 import { partitionKey } from '@millrace/base'
 import type { TopicPartition } from '../../records/topic-partition.ts'
 
-/** A broker handles the requests of a connection one by one, so more would only delay the heartbeats behind them. */
+/**
+ * The limit of concurrent commits. A broker handles a connection's requests one at a time, so more would only delay
+ * heartbeats.
+ */
 const MAX_IN_FLIGHT = 5
 
 interface Turn<Commit> {
   readonly partitions: Set<string>
   /** The commits that share the request, or null if it belongs to one caller. */
   readonly commits: Commit[] | null
-  /** Never rejects. */
+  /** Sends the request. It must not reject. */
   readonly send: () => Promise<void>
 }
 
 /**
- * Orders and merges commits. A partition is in only one request at a time, so that the retry of an older offset never
- * overwrites a newer one. Commits of other partitions need not wait for that request. Whatever does wait shares the
- * next one, so the requests grow when the coordinator is slow, and their number does not.
+ * Orders and merges commits. A partition is in only one request at a time, so that a retry of an older offset never
+ * overwrites a newer one. Commits of other partitions proceed concurrently. Waiting commits are merged, so a slow
+ * coordinator receives larger requests rather than more of them.
  */
 export class CommitQueue<Commit> {
   private readonly send: (commits: readonly Commit[]) => Promise<void>
@@ -23,12 +26,12 @@ export class CommitQueue<Commit> {
   private readonly busy = new Set<string>()
   private inFlight = 0
 
-  /** `send` gets commits in the order in which they were added, and never rejects. */
+  /** `send` receives commits in the order in which they were added, and must not reject. */
   constructor(send: (commits: readonly Commit[]) => Promise<void>) {
     this.send = send
   }
 
-  /** `partitions` has all that the commit may turn out to include. */
+  /** Queues a commit that can share a request. `partitions` must list every partition that it might include. */
   merge(partitions: readonly TopicPartition[], commit: Commit): void {
     const last = this.waiting.at(-1)
     if (last === undefined || last.commits === null) {
@@ -39,7 +42,7 @@ export class CommitQueue<Commit> {
     for (const partition of partitions) last.partitions.add(partitionKey(partition))
   }
 
-  /** Gives a request that cannot be merged its place in the order, and settles as it does. */
+  /** Queues a request that cannot be merged with others, and returns its result. */
   alone<T>(partitions: readonly TopicPartition[], send: () => Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => this.add(partitions, null, () => send().then(resolve, reject)))
   }

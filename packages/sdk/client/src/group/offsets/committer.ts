@@ -26,14 +26,14 @@ export interface UncommittedOffset extends OffsetInTopic {
   readonly owner: OwnedPartition
 }
 
-/** One call that commits offsets. Several share a request, but each has the outcome of its own partitions. */
+/** One commit call. Several calls can share a request, but each succeeds or fails by its own partitions only. */
 interface Commit extends PromiseWithResolvers<void> {
   readonly derive: () => readonly UncommittedOffset[]
-  /** The partitions that a retry leaves out, because it could undo a later call that has succeeded for them. */
+  /** The partitions that a later call has already committed. A retry omits them, so that it cannot undo that commit. */
   readonly done: Set<string>
 }
 
-/** The calls that have no outcome yet, in their order, each with its offsets in the latest attempt. */
+/** The pending commit calls in call order, each with the offsets of its latest attempt. */
 type OpenCommits = Map<Commit, readonly UncommittedOffset[]>
 
 /** The offsets and the errors of one request, by partition. */
@@ -42,14 +42,14 @@ interface Attempt {
   readonly refused: ReadonlyMap<string, ErrorFields>
 }
 
-/** Commits offsets in the order of the calls. Each attempt recomputes them from the live cursors. */
+/** Commits offsets in call order. Each attempt recomputes the offsets from the live cursors. */
 export class Committer {
   /** Resolves when all started commits have completed. */
   ended: Promise<unknown> = Promise.resolve()
   private readonly deps: CommitterDeps
   private readonly queue = new CommitQueue<Commit>((commits) => this.send(commits))
   private readonly commitTimes = new WeakMap<OwnedPartition, number>()
-  /** The number of unanswered commits before the first attempt to commit a partition's start offset. */
+  /** The value of `unansweredCommits` before the first attempt to commit each partition's start offset. */
   private readonly unansweredAtStart = new WeakMap<OwnedPartition, number>()
 
   constructor(deps: CommitterDeps) {
@@ -68,20 +68,26 @@ export class Committer {
   }
 
   /**
-   * Resolves when all that was handled before the call is committed. Rejects with `KafkaError` when the group no longer knows this member: its
-   * partitions are read by other members, starting at the last commit.
+   * Commits everything that was handled before the call. Rejects with `KafkaError` if the group no longer knows this
+   * member, in which case other members resume its partitions from the last commit.
    */
   commit(owners: readonly OwnedPartition[]): Promise<void> {
     return this.enqueue(owners, () => this.uncommittedOffsets(owners))
   }
 
-  /** Like `commit`, but outlasts the client's retry timeout: it gives up only at the signal, or after a permanent error. Never rejects. */
+  /**
+   * Like `commit`, but retries beyond the client's retry timeout, until the signal is aborted or an error is permanent.
+   * Never rejects.
+   */
   async commitUntil(signal: AbortSignal, owners: readonly OwnedPartition[]): Promise<void> {
     while (!signal.aborted && (await this.commit(owners).then(() => false, isRetriable)))
       await sleep(this.deps.world, RETRY_MS, signal)
   }
 
-  /** Commits the group's start offsets, unless another commit comes first: what is handled after that may belong to a transaction. */
+  /**
+   * Commits the start offsets of new partitions. A partition that another commit covers first is skipped, because
+   * records handled after that commit may belong to a transaction.
+   */
   commitStartOffsets(owners: readonly OwnedPartition[], mode: 'handled' | 'manual'): Promise<void> {
     // Only a consumer with manual commits can use transactions.
     if (mode === 'manual')
@@ -92,7 +98,10 @@ export class Committer {
     return this.track(commit.promise)
   }
 
-  /** Commits these offsets, regardless of what was handled, unless their topics are recreated meanwhile. `force` also repeats this member's last commit, which others may have replaced. */
+  /**
+   * Commits the given offsets regardless of what was handled, unless their topics are recreated meanwhile. With
+   * `force`, an offset is sent even if it equals this member's last commit, which another member may have overwritten.
+   */
   commitOffsets(
     given: readonly (readonly [OwnedPartition, NewOffset])[],
     { force = false }: { readonly force?: boolean } = {},
@@ -121,8 +130,8 @@ export class Committer {
   }
 
   /**
-   * Commits offsets again that the group already has, as long as `isCurrent` is true. `ended` does not wait for it,
-   * because nothing is lost if the group rejects it after a rebalance. Resolves with false if it got no response.
+   * Recommits offsets that the group already has, while `isCurrent` is true. Resolves with false if no response
+   * arrived. `ended` does not wait for a renewal, because nothing is lost if it is rejected after a rebalance.
    */
   renew(stored: readonly UncommittedOffset[], isCurrent: (owner: OwnedPartition) => boolean): Promise<boolean> {
     const { offsets, member } = this.deps
@@ -134,7 +143,9 @@ export class Committer {
     )
   }
 
-  /** When this ownership last committed an offset, apart from renewals, in milliseconds of the client's clock. */
+  /**
+   * Returns the time of the partition's last commit since it was assigned, excluding renewals, on the client's clock.
+   */
   committedAt(owner: OwnedPartition): number {
     return this.commitTimes.get(owner) ?? Number.NEGATIVE_INFINITY
   }
@@ -149,8 +160,8 @@ export class Committer {
   }
 
   /**
-   * An unanswered attempt to commit the start offset could arrive after a transaction and undo it. Once the group has
-   * that offset, the member therefore rejoins with a new ID before it delivers the partition's first record.
+   * Fences a start offset commit that received no response, because it could arrive after a transaction and undo it.
+   * Once the start offset is stored, the member rejoins with a new ID before it delivers the partition's first record.
    */
   private fenceLateStart(owner: OwnedPartition): void {
     const { offsets, member } = this.deps
@@ -202,7 +213,7 @@ export class Committer {
     }
   }
 
-  /** Returns false if the commit has to be retried. */
+  /** Resolves or rejects a commit from the result of an attempt. Returns false if it must be retried instead. */
   private settle(commit: Commit, own: readonly UncommittedOffset[], { sent, refused }: Attempt): boolean {
     const { member, signal } = this.deps
     let mustRetry = false
@@ -214,8 +225,8 @@ export class Committer {
       // The offset of an unknown topic stays uncommitted, in case the topic still exists.
       if (result === undefined || UNKNOWN_TOPIC_ERRORS.has(result.errorCode)) continue
       const code = result.errorCode
-      // The group may have started a generation that this member is about to learn of. If the member was removed, the
-      // next heartbeat reports that.
+      // Retry ILLEGAL_GENERATION, because this member may be about to learn of a new generation. If the member was
+      // removed, the next heartbeat reports that.
       const reaction = code === ErrorCode.ILLEGAL_GENERATION ? 'rebalance' : reactionTo(code)
       if (reaction === 'join' && pending.owner.isHeld) member().fenced()
       const isOfLaterCall =
@@ -235,8 +246,9 @@ function createCommit(derive: Commit['derive']): Commit {
 }
 
 /**
- * Returns the offsets of the next attempt by partition, where the last call wins. It settles and removes the calls that
- * have nothing to commit or have lost a partition. If the last remaining call has lost one, it throws that error.
+ * Merges the pending calls into the offsets for the next attempt. The last call wins for each partition. Calls that
+ * have nothing to commit or have lost a partition are settled and removed. Throws if the last remaining call has lost a
+ * partition.
  */
 function mergeOffsets(open: OpenCommits): ReadonlyMap<string, UncommittedOffset> {
   const merged = new Map<string, UncommittedOffset>()
@@ -252,7 +264,8 @@ function mergeOffsets(open: OpenCommits): ReadonlyMap<string, UncommittedOffset>
     if (own.length === 0) open.delete(commit)
     else open.set(commit, own)
     for (const pending of own) {
-      // It stays unknown until the response, so a later call that returns to the committed offset is not skipped.
+      // Treat the committed offset as unknown until the response, so that a later commit of the old value is not
+      // skipped.
       pending.owner.committed = UNKNOWN_OFFSET
       merged.set(partitionKey(pending), pending)
     }
@@ -271,11 +284,12 @@ function isOfPresentTopic({ owner, topicId }: UncommittedOffset): boolean {
 }
 
 /**
- * Only the current ownership of a partition may commit, because the coordinator checks the member, not its partitions:
+ * An offset may be committed only during the assignment in which it was read, because the coordinator validates the
+ * member but not its partitions. Otherwise:
  *
  * 1. A commit of offset 100 waits for a retry, and the member is fenced.
- * 2. Another member takes the partition over, and commits 500.
- * 3. This member rejoins. The retry would carry its new, valid generation, and rewind the group to 100.
+ * 2. Another member takes over the partition and commits 500.
+ * 3. This member rejoins. The retry carries its new, valid generation, and rewinds the group to 100.
  */
 function isAllowed(pending: UncommittedOffset): boolean {
   if (pending.owner.state !== 'lost') return pending.owner.isHeld

@@ -26,7 +26,7 @@ export class ConsumerCommits {
     this.deps = deps
   }
 
-  /** Rejects if the group has already assigned `current`, the partition of the loop's record, to another member. */
+  /** Commits all handled records. Rejects if the partition of the loop's current record has moved to another member. */
   async commitHandled(current: readonly OwnedPartition[]): Promise<void> {
     const { fetchLoop, committer } = this.deps
     return committer.commit([...new Set([...fetchLoop.owned, ...current])])
@@ -39,7 +39,7 @@ export class ConsumerCommits {
       const owner = fetchLoop.find(offset)
       return owner === undefined ? [] : [[owner, { ...offset }] as const]
     })
-    // The application may have just been notified of the partitions.
+    // Wait for the committed offsets of newly assigned partitions, which may still be loading.
     const isKnown = (): boolean => !given.some(([owner]) => isInitializing(owner))
     if (!isKnown()) await fetchLoop.until(isKnown)
     if (options?.force === true) {
@@ -54,7 +54,7 @@ export class ConsumerCommits {
     return committer.commitOffsets(given.filter(isOwn))
   }
 
-  /** Continues while the consumer closes, because a handler may hang until the close timeout. */
+  /** Commits periodically. This continues during close, because a handler may hang until the close timeout. */
   async autoCommit(intervalMs: number): Promise<void> {
     const { world, fetchLoop, committer, stopped, left, fail } = this.deps
     for (;;) {

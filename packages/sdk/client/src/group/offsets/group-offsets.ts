@@ -16,7 +16,7 @@ import { COORDINATOR_ERRORS, type Coordinators } from '../../cluster/coordinator
 import { KafkaError } from '../../errors.ts'
 import { needing } from '../../security/authorization-error.ts'
 
-/** An offset in a specific topic. */
+/** An offset together with the ID of its topic. */
 export type OffsetInTopic = ReadOffset & IdentifiedPartition
 
 type Refused = Map<string, ErrorFields>
@@ -40,8 +40,9 @@ export class GroupOffsets {
   }
 
   /**
-   * The committed offset of each partition, by name; -1 for none, or the reason why it is unavailable, for example because a transaction is about to commit
-   * another one. Without `requireStable` the previous one is returned in this case.
+   * Fetches the committed offsets, keyed by partition name. Each result is an offset (-1 for none) or the reason why it
+   * is unavailable, such as a pending transactional commit. Without `requireStable`, a pending commit yields the
+   * previous offset instead.
    */
   async fetch(
     partitions: readonly IdentifiedPartition[],
@@ -64,8 +65,8 @@ export class GroupOffsets {
   }
 
   /**
-   * Resolves with the error of each partition whose offset was not committed. Rejects when no coordinator responded within the client's retry
-   * timeout. The functions are called for each attempt.
+   * Commits offsets, and resolves with the error of each partition that failed. Rejects if no coordinator responds
+   * within the client's retry timeout. `open` and `member` are called again for each attempt.
    */
   async commit(
     open: () => readonly OffsetInTopic[],
@@ -79,7 +80,10 @@ export class GroupOffsets {
     return this.report(committing, () => offsets)
   }
 
-  /** Sends at most one request. Resolves with false if it got no response, so that it may still take effect. */
+  /**
+   * Commits without retries. Resolves with false if no response arrived, in which case the commit may still take
+   * effect.
+   */
   async commitOnce(open: () => readonly OffsetInTopic[], member: () => ConsumerGroupMetadata): Promise<boolean> {
     let answered: Promise<boolean> | undefined
     const isResponse = (error: unknown): boolean => error instanceof KafkaError && COORDINATOR_ERRORS.has(error.code)

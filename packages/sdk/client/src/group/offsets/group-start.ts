@@ -10,7 +10,7 @@ import { withRetries } from '../../retry.ts'
 import type { GroupSettings } from '../options.ts'
 import type { GroupOffsets } from './group-offsets.ts'
 
-/** The metadata that is committed with the offsets. */
+/** The format of the offset metadata in which members record the group's start. */
 const MARK = /^partitions=(\d+)(?: since=(\d+) topics=(\w+))?$/
 
 interface InitialTopic {
@@ -20,19 +20,22 @@ interface InitialTopic {
 }
 
 /**
- * Where a group starts in partitions without a committed offset. With `latest` it starts at the end of those that existed when it began to read their
- * topic. The others are new, and are read from their first record: producers discover new partitions sooner than a group does. Kafka's own consumers skip what is
- * written in between (KIP-1327).
+ * Decides where a group starts in partitions without a committed offset. With `latest`, it starts at the end of the
+ * partitions that existed when it began to read the topic. Partitions added later are read from the beginning, because
+ * producers discover them before the group does. Kafka's own consumers skip the records written in between (KIP-1327).
  */
 export class GroupStart {
   private readonly cluster: Cluster
   private readonly offsets: GroupOffsets
   private readonly settings: Pick<GroupSettings, 'from' | 'topics' | 'commitStart'>
-  /** By topic. Those that are missing were created after this member had begun. */
+  /** The topics as they were when this member started, by name. A missing topic was created later. */
   private readonly initialTopics = new Map<string, InitialTopic>()
   /** When this member and the group began, in milliseconds since the Unix epoch. Recorded only if topics can be added. */
   private since = { member: Number.POSITIVE_INFINITY, group: Number.POSITIVE_INFINITY }
-  /** A checksum of the names and patterns. The group's start time applies only to these: a topic that the application adds later is not a new one. */
+  /**
+   * A checksum of the subscribed names and patterns. The group's start time applies only to this subscription, so an
+   * old topic that the application subscribes to later is not mistaken for a new topic.
+   */
   private readonly subscription: string
 
   constructor(cluster: Cluster, offsets: GroupOffsets, settings: GroupStart['settings']) {
@@ -49,7 +52,7 @@ export class GroupStart {
     const errors = await withRetries('topics', this.cluster.retryPolicy(signal), () => this.cluster.update(topics))
     for (const topic of topics) {
       const { topicId = ZERO_UUID, partitions = null } = this.cluster.cachedTopic(topic) ?? {}
-      // A topic that this client is not yet authorized to describe can be an old one.
+      // If this client may not describe the topic yet, assume that all its partitions already existed.
       const unknown = errors.has(topic) ? Number.POSITIVE_INFINITY : 0
       this.initialTopics.set(topic, { topicId, partitions: partitions?.length ?? unknown })
     }
@@ -57,7 +60,7 @@ export class GroupStart {
       this.since.member = beganMs
   }
 
-  /** Loads what earlier members have recorded. Called before `startPosition`. */
+  /** Loads the start metadata that earlier members committed. Called before `startPosition`. */
   async loadMarks(): Promise<void> {
     const partitions = [...this.initialTopics.keys()].flatMap((topic) => {
       const { topicId = ZERO_UUID, partitions = [] } = this.cluster.cachedTopic(topic) ?? {}
@@ -77,10 +80,10 @@ export class GroupStart {
       topicPartition.partition >= this.initialPartitionCount(topicPartition)
     )
       return 'earliest'
-    // The topic may have been created while no member ran.
+    // Use the group's start time, because the topic may have been created while no member was running.
     const { group: timestamp, member } = this.since
     if (timestamp < member) return { timestamp }
-    // Producers may find the next leader before this member does.
+    // Without a leader, start at the current time, because producers may reach the next leader before this member does.
     const hasLeader = this.cluster.leader(topicPartition.topic, topicPartition.partition) >= 0
     return hasLeader ? 'latest' : { timestamp: Math.floor(this.cluster.world.wallMs()) }
   }
@@ -99,7 +102,7 @@ export class GroupStart {
     )
   }
 
-  /** Reads what earlier members have recorded from a committed offset. */
+  /** Parses the start metadata that an earlier member stored with a committed offset. */
   readMark(topicPartition: IdentifiedPartition, { metadata }: Pick<CommittedOffset, 'metadata'>): void {
     const { topic, topicId } = topicPartition
     const [, partitions = 'Infinity', since, subscription] = MARK.exec(metadata) ?? []
@@ -109,8 +112,8 @@ export class GroupStart {
   }
 
   /**
-   * The metadata to commit with an offset, for members that start later. An application's own metadata replaces it, but one offset per topic that has it is
-   * enough.
+   * Returns the start metadata to commit with an offset, for members that start later. The application's own metadata
+   * replaces it, but it only has to survive in one offset per topic.
    */
   mark(topicPartition: IdentifiedPartition): { readonly metadata?: string } {
     const partitions = this.mustCommit(topicPartition.topic)
@@ -122,12 +125,14 @@ export class GroupStart {
     return { metadata: `partitions=${partitions}${time}` }
   }
 
-  /** A group must not skip its own retries. */
+  /**
+   * Returns a topic's `from` option. Retry topics always use `earliest`, so that a group never skips its own retries.
+   */
   private from(topic: string): 'earliest' | 'latest' {
     return isRetryTopic(topic) ? 'earliest' : forTopic(this.settings.from, topic)
   }
 
-  /** A recreated topic has none of the partitions of the previous one. */
+  /** Returns a topic's partition count at the group's start. All partitions of a recreated topic count as new. */
   private initialPartitionCount({ topic, topicId }: IdentifiedPartition): number {
     const known = this.initialTopics.get(topic)
     if (known === undefined) return 0

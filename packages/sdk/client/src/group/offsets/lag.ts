@@ -4,12 +4,12 @@ import type { OwnedPartition } from '../../consumer/cursor.ts'
 import type { ConsumerLag } from '../../telemetry/metrics.ts'
 import { sleep } from '../../world.ts'
 
-/** Fetch responses report the end offset. If none has arrived for this long, because nothing is fetched, the broker is queried. */
+/** If no fetch response has reported a partition's end offset for this long, the broker is queried for it. */
 const MAX_AGE_MS = 5_000
 
 type LagOptions = OffsetOptions & { readonly maxWaitMs: number }
 
-/** The lag according to the last responses. Partitions without one are omitted. */
+/** Returns the lag as of the last responses. Partitions without a response yet are omitted. */
 export function knownLag(owners: readonly OwnedPartition[]): readonly ConsumerLag[] {
   return owners
     .filter(({ cursor }) => cursor.logEnd >= 0)
@@ -27,7 +27,7 @@ export async function followLag(
   for (;;) {
     await sleep(cluster.world, MAX_AGE_MS, options.signal)
     if (options.signal.aborted) return
-    // A leader that does not respond must not freeze the lag of the others. Fetches report the errors.
+    // Query each leader separately, so that an unresponsive one does not hold up the rest. Fetches report any errors.
     const idle = owners().filter(({ cursor }) => !cursor.inFlight)
     const byLeader = Map.groupBy(idle, ({ topic, partition }) => cluster.leader(topic, partition))
     await Promise.allSettled(

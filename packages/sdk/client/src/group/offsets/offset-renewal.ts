@@ -10,7 +10,10 @@ import type { Member } from '../membership/member.ts'
 import type { Committer } from './committer.ts'
 import type { GroupOffsets } from './group-offsets.ts'
 
-/** An offset can get twice this old, which is still below the shortest `offsets.retention.minutes`. */
+/**
+ * The renewal interval. An offset can reach twice this age, which is still below the minimum
+ * `offsets.retention.minutes`.
+ */
 const INTERVAL_MS = 20_000
 /** How long a closing member waits for its last renewal. */
 const CLOSE_MS = 1_000
@@ -49,7 +52,7 @@ export class OffsetRenewal {
     }
   }
 
-  /** A program that only ever runs for a few seconds gets no other renewal. Never rejects. */
+  /** Renews the offsets at close, because a short-lived program never reaches a periodic renewal. Never rejects. */
   async renewBeforeLeaving(signal: AbortSignal): Promise<void> {
     const { world } = this.deps.cluster
     const renewing = this.renew(this.deps.fetchLoop.owned.filter(({ committed }) => committed >= 0))
@@ -79,7 +82,7 @@ export class OffsetRenewal {
         }
       })
       if (await committer.renew(stored, (owner) => isDue(owner) && claim(owner))) return
-      // The request can arrive at any later time, and only its member ID can make the coordinator reject it.
+      // The unanswered commit could still arrive at any time. Only a new member ID makes the coordinator reject it.
       unanswered()
       await member.replaceIdentity()
     })

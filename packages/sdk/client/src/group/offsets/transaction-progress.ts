@@ -50,7 +50,8 @@ export class TransactionProgress implements GroupProgress {
     }))
     return {
       group,
-      // The request carries only names, and an offset must not apply to another topic or another member.
+      // Omit partitions that were recreated or are no longer owned. The request has only topic names, so the
+      // coordinator cannot detect either case.
       get offsets() {
         named = sent.filter((pending) => pending.owner.isHeld && !cluster.isRecreated(pending))
         return named.map(withoutOwner)
@@ -82,7 +83,7 @@ export class TransactionProgress implements GroupProgress {
     fetchLoop.changed()
   }
 
-  /** If a topic was recreated before the request arrived, the coordinator has applied the offset to the new topic. */
+  /** Checks that no topic was recreated during the commit, which would have applied the offset to the new topic. */
   private async checkTopics(offsets: readonly UncommittedOffset[]): Promise<void> {
     const { cluster } = this.deps
     await cluster.update([...new Set(offsets.map(({ topic }) => topic))])
@@ -92,7 +93,7 @@ export class TransactionProgress implements GroupProgress {
     throw new KafkaError(ErrorCode.UNKNOWN_TOPIC_ID, `topic ${replaced.topic}`, why)
   }
 
-  /** Another member handles the records of a lost partition again. Their results must not be committed here. */
+  /** Throws if a partition was lost. Another member reprocesses its records, so their results must not be committed. */
   private checkKept(): void {
     if (!this.deps.partitions.hasLostProgress) return
     const why = 'partitions were assigned to another member before the transaction was committed'

@@ -1,16 +1,17 @@
 import { assert } from '@millrace/base'
 
 /**
- * Where a transactional producer is. A transaction that succeeds passes `ready`, `open`, `flushing` and `committing`.
+ * The phase of a transactional producer. A successful transaction goes through `ready`, `open`, `flushing` and
+ * `committing`.
  *
  * - `needs-epoch`: the producer has no epoch, or a transaction has used it.
  * - `ready`: no transaction has used the epoch.
  * - `open`: the application's function is running.
- * - `flushing`: the function has returned, and its records and offsets are on their way.
+ * - `flushing`: the function has returned, and its records and offsets are being sent.
  * - `failed`: nothing more is written, and the transaction must be aborted.
- * - `committing`, `aborting`: the coordinator has not confirmed the decision. The next transaction sends it again first.
- * - `fenced`: another producer has the transactional id.
- * - `fenced-undecided`: the same, and this producer will never learn whether its last transaction was committed.
+ * - `committing`, `aborting`: the coordinator has not confirmed the decision. It is resent before the next transaction.
+ * - `fenced`: another producer has the transactional ID.
+ * - `fenced-undecided`: like `fenced`, but this producer will never learn whether its last transaction committed.
  */
 export type TransactionPhase =
   | 'needs-epoch'
@@ -23,7 +24,7 @@ export type TransactionPhase =
   | 'fenced'
   | 'fenced-undecided'
 
-/** A transaction that has sent nothing returns to `ready` without a request. */
+/** The valid phase transitions. A transaction that has sent nothing returns to `ready` without a request. */
 const TRANSITIONS: Readonly<Record<TransactionPhase, readonly TransactionPhase[]>> = {
   'needs-epoch': ['ready', 'fenced'],
   ready: ['open'],
@@ -39,7 +40,7 @@ const TRANSITIONS: Readonly<Record<TransactionPhase, readonly TransactionPhase[]
 /** The state of a producer's transactions. It sends nothing, and asserts each transition. */
 export class TransactionState {
   private current: TransactionPhase = 'needs-epoch'
-  /** The requests of the latest transaction. Each transaction has its own object, which also identifies it. */
+  /** The request counts of the latest transaction. Each transaction gets a new object, which serves as its identity. */
   private requests = { writes: 0, commits: 0 }
 
   get phase(): TransactionPhase {
@@ -55,12 +56,12 @@ export class TransactionState {
     return this.current === 'fenced' || this.current === 'fenced-undecided'
   }
 
-  /** Whether the last transaction may or may not be committed. */
+  /** Whether the outcome of the last transaction is unknown. */
   get isUndecided(): boolean {
     return this.current === 'committing' || this.current === 'fenced-undecided'
   }
 
-  /** If the commit was sent more than once, a rejection does not prove that no attempt succeeded. */
+  /** Whether the commit was sent more than once. If so, an earlier attempt may have succeeded despite a rejection. */
   get wasCommitRetried(): boolean {
     return this.requests.commits > 1
   }
@@ -70,7 +71,10 @@ export class TransactionState {
     this.current = next
   }
 
-  /** Opens a transaction. The returned function is true until the next one opens, because an application can keep a transaction beyond its end. */
+  /**
+   * Opens a transaction, and returns a predicate that is true until the next one opens. This detects an application
+   * that keeps using a finished transaction.
+   */
   open(): () => boolean {
     this.moveTo('open')
     const requests = (this.requests = { writes: 0, commits: 0 })
@@ -82,7 +86,7 @@ export class TransactionState {
     this.requests[kind]++
   }
 
-  /** Has no effect once the transaction is decided. */
+  /** Marks the transaction as failed, unless the decision to commit or abort was already made. */
   fail(): void {
     if (this.isWritable) this.moveTo('failed')
   }

@@ -13,9 +13,9 @@ const { objectOf } = argument
 export interface GroupProgress {
   /** The offsets after the records that were handled since the last transaction. Throws if the group has assigned their partitions to another member. */
   offsets(): TransactionOffsets
-  /** The offsets are committed. */
+  /** Called when the transaction has committed the offsets. */
   committed(): void
-  /** The records since the last transaction are redelivered. */
+  /** Called when the transaction was aborted, so that its records are redelivered. */
   aborted(): void
 }
 
@@ -81,12 +81,12 @@ export class OpenTransaction<K, V> implements Transaction<K, V> {
     return this.ending.signal
   }
 
-  /** Whether its function may still use it. */
+  /** Whether the application's function may still use this transaction. */
   get isOpen(): boolean {
     return this.state.phase === 'open' && this.isLatest()
   }
 
-  /** The first error, because of which the transaction cannot be committed. */
+  /** The error that first failed the transaction, or null. */
   get failure(): Error | null {
     return this.signal.aborted ? (this.signal.reason as Error) : null
   }
@@ -114,18 +114,24 @@ export class OpenTransaction<K, V> implements Transaction<K, V> {
     this.ending.abort(error)
   }
 
-  /** Fails it and does not wait for its function. */
+  /** Fails the transaction without waiting for the application's function to return. */
   break(error: Error): void {
     this.fail(error)
     this.rejectBroken(error)
   }
 
-  /** Whether a call comes too late. In a failed transaction the function may still be running. */
+  /**
+   * Whether the transaction has ended for the application. A failed transaction has not, because its function may still
+   * be running.
+   */
   private get isSealed(): boolean {
     return !this.isLatest() || (this.state.phase !== 'open' && this.state.phase !== 'failed')
   }
 
-  /** The returned promise is the tracked one, so the application may ignore it. */
+  /**
+   * Runs a send, and fails the transaction if it rejects. The rejection is handled here, so the application need not
+   * await the returned promise.
+   */
   private follow<T>(send: () => Promise<T>): Promise<T> {
     const failure = this.isOpen ? null : this.failure
     if (failure === null && this.isSealed) return Promise.reject(endedError())
@@ -144,7 +150,7 @@ function toGroupProgress({
   readonly group: string
   readonly offsets: readonly NewOffset[]
 }): GroupProgress {
-  // The application may reuse its array before the transaction commits.
+  // Copy the offsets, because the application may reuse its array before the transaction commits.
   const own = offsets.map((offset) => ({ ...offset }))
   return {
     offsets: () => ({ group, offsets: own, member: () => NO_MEMBER }),

@@ -25,7 +25,7 @@ import { DENIAL_CODES } from '../../security/authorization-error.ts'
 import type { ProducerIds } from '../idempotence.ts'
 import { TransactionState } from './transaction-state.ts'
 
-/** The APIs of one version of the protocol. */
+/** The APIs of one version of the transaction protocol. */
 interface TransactionProtocol {
   /** Whether EndTxn returns a new epoch, and leaders add their partitions to the transaction (KIP-890). */
   readonly raisesEpoch: boolean
@@ -34,14 +34,14 @@ interface TransactionProtocol {
   readonly txnOffsetCommit: typeof TxnOffsetCommitApi
 }
 
-/** With `transaction.version` 2, which new clusters have since Apache Kafka 4.0. */
+/** The protocol for `transaction.version` 2, the default for new clusters since Apache Kafka 4.0. */
 const PRESENT: TransactionProtocol = {
   raisesEpoch: true,
   produce: ProduceApi,
   endTxn: EndTxnApi,
   txnOffsetCommit: TxnOffsetCommitApi,
 }
-/** A broker infers the client's transaction protocol from the request versions. */
+/** The protocol before KIP-890. The request versions are capped, because brokers infer the protocol from them. */
 const OLD: TransactionProtocol = {
   raisesEpoch: false,
   produce: withMaxVersion(11, ProduceApi),
@@ -51,10 +51,10 @@ const OLD: TransactionProtocol = {
 const AddPartitionsApi = withMaxVersion(3, AddPartitionsToTxnApi)
 
 const NO_PRODUCER: ProducerEpoch = { producerId: -1, producerEpoch: -1 }
-/** The coordinator takes a few milliseconds to complete the previous transaction. */
+/** The first backoff is short, because the coordinator completes the previous transaction within milliseconds. */
 const FIRST_BACKOFF_MS = 10
 
-/** The epoch is stale: another producer has the id, or the cluster has aborted the transaction. */
+/** The errors for a stale epoch: another producer has the ID, or the cluster has aborted the transaction. */
 const OUTDATED: ReadonlySet<number> = new Set([ErrorCode.PRODUCER_FENCED, ErrorCode.INVALID_PRODUCER_EPOCH])
 /** Errors that mean that the cluster has no such transaction, or not any more. */
 const NOT_OPEN: ReadonlySet<number> = new Set([
@@ -77,17 +77,18 @@ export interface TransactionalIdDeps {
 /** Offsets of a group that a transaction commits. */
 export interface TransactionOffsets {
   readonly group: string
-  /** Read for each attempt, because partitions may have gone to other members meanwhile. */
+  /** The offsets to commit. They are read again for each attempt, because partitions may have been reassigned. */
   readonly offsets: readonly NewOffset[]
-  /** The member that commits them now. Throws if some of the partitions were revoked. */
+  /** Returns the current identity of the committing member. Throws if any of the partitions were revoked. */
   readonly member: () => ConsumerGroupMetadata
   /** Called when the coordinator has the offsets. If it rejects, the transaction is aborted. */
   readonly confirm?: () => Promise<void>
 }
 
 /**
- * A transactional id at its coordinator. Every transaction has its own epoch, so that a request of an earlier one that arrives late is rejected.
- * New clusters bump the epoch at the end of a transaction. With older ones the producer requests a bump before the next transaction.
+ * Manages a transactional ID with its coordinator. Every transaction has its own epoch, so late requests of earlier
+ * transactions are rejected. Newer clusters bump the epoch at the end of a transaction. On older clusters, the producer
+ * requests a bump before the next one.
  */
 export class TransactionalId implements ProducerIds {
   readonly transactionalId: string
@@ -110,7 +111,8 @@ export class TransactionalId implements ProducerIds {
     this.pool = new ConnectionPool(deps.cluster.options)
     this.coordinators = new Coordinators(deps.cluster, this.pool, { kind: 'transactional id', operation: 'write' })
     this.groups = new Coordinators(deps.cluster, this.pool)
-    // Immediately, because an open transaction of an earlier instance blocks consumers. `acquireEpoch` retries it after an error.
+    // Initialize immediately, because an earlier instance's open transaction blocks consumers. `acquireEpoch` retries
+    // after an error.
     this.first = this.init().catch(() => undefined)
   }
 
@@ -154,8 +156,9 @@ export class TransactionalId implements ProducerIds {
   }
 
   /**
-   * Ends the last transaction as its state requires, unless it has ended. Resolves with whether this call has committed it. Rejects with PRODUCER_FENCED
-   * when another producer has the transactional id, and with other errors if the coordinator has not confirmed the end: the next call then retries.
+   * Commits or aborts the last transaction, unless it has already ended. Resolves with whether this call committed it.
+   * Rejects with PRODUCER_FENCED if another producer has the transactional ID. Any other error means that the
+   * coordinator has not confirmed the outcome, and the next call retries.
    */
   async end(): Promise<boolean> {
     const { state } = this
@@ -193,7 +196,7 @@ export class TransactionalId implements ProducerIds {
     return this.coordinators.queryOne(this.transactionalId, query, retryPolicy)
   }
 
-  /** Resolves with false if the cluster had aborted the transaction. */
+  /** Commits the transaction. Resolves with false if the cluster had already aborted it. */
   private async commit(): Promise<boolean> {
     const { state } = this
     const response = await this.sendEndTxn(true)
@@ -228,7 +231,7 @@ export class TransactionalId implements ProducerIds {
     this.state.moveTo(hasNewEpoch ? 'ready' : 'needs-epoch')
   }
 
-  /** Gets a new epoch. The first one fences all producers that had the transactional id before. */
+  /** Requests a new epoch. The first call fences all earlier producers with this transactional ID. */
   private async init(): Promise<void> {
     const { transactionalId, timeoutMs: transactionTimeoutMs } = this.deps
     const response = await this.sendToCoordinator(async (connection) => {
@@ -254,12 +257,12 @@ export class TransactionalId implements ProducerIds {
   private sendEndTxn(committed: boolean): Promise<EndTxnResponse> {
     const { transactionalId, protocol, producer } = this
     const { retryTimeoutMs } = this.deps.cluster.options
-    // After the transaction timeout the cluster decides on its own.
+    // Retry a commit for at least the transaction timeout, after which the cluster ends the transaction itself.
     const timeoutMs = committed ? Math.max(retryTimeoutMs, this.deps.timeoutMs) : retryTimeoutMs
     return this.sendToCoordinator(async (connection) => {
       if (committed) this.state.count('commits')
       const response = await connection.send(protocol.endTxn, { transactionalId, ...producer, committed })
-      // It may have been executed, which only a retry can reveal.
+      // The commit may have succeeded despite this error, and only a retry can tell.
       if (committed && response.errorCode === ErrorCode.UNKNOWN_SERVER_ERROR)
         throw Object.assign(new KafkaError(response.errorCode, this.name), { retriable: true })
       if (isRetriableCode(response.errorCode)) checkResponse(response, this.name)
@@ -282,7 +285,7 @@ export class TransactionalId implements ProducerIds {
       const errors = topics.flatMap(({ name, resultsByPartition }) =>
         resultsByPartition.map((one) => ({ ...one, name, errorCode: one.partitionErrorCode })),
       )
-      // If one partition fails, those that could have been added get this error.
+      // OPERATION_NOT_ATTEMPTED only means that another partition failed, so report that partition's error.
       const failed = errors.filter(({ errorCode }) => errorCode !== ErrorCode.OPERATION_NOT_ATTEMPTED)
       for (const one of failed) checkResponse(one, `${this.name}: topic ${one.name} partition ${one.partitionIndex}`)
     })
@@ -315,7 +318,7 @@ export class TransactionalId implements ProducerIds {
           const { errorCode } = result
           if (errorCode === ErrorCode.NONE) continue
           const error = responseError(result, what)
-          // The member has a new epoch, and has kept these partitions.
+          // Retry if the member has since moved to a new epoch and kept these partitions.
           throw STALE.has(errorCode) && member().epoch > epoch ? Object.assign(error, { retriable: true }) : error
         }
       },

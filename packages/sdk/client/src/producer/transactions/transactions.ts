@@ -23,12 +23,11 @@ export const TRANSACTION_OPTIONS = objectOf<TransactionOptions>('an options obje
   retries: optional(integerAtLeast(0)),
 })
 
-/** What the transactions of a producer need from it. */
 export interface TransactionDeps<K, V> {
   readonly world: ClientWorld
   readonly id: TransactionalId
   readonly records: TransactionRecords<K, V>
-  /** Called before the first record. */
+  /** Called before the first record of each transaction. */
   readonly begin: () => void
   /** Fails the records that were not sent yet. */
   readonly discard: (error: () => Error) => void
@@ -42,7 +41,7 @@ const NOT_OPEN_ERRORS: ReadonlySet<number> = new Set([
   ErrorCode.PRODUCER_FENCED,
   ErrorCode.INVALID_TXN_STATE,
 ])
-/** Errors that may not affect the next transaction. */
+/** The errors after which a new transaction may succeed. */
 const TRANSIENT_ERRORS: ReadonlySet<number> = new Set([
   ErrorCode.TRANSACTION_ABORTABLE,
   ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER,
@@ -58,12 +57,12 @@ export class Transactions<K, V> {
   private readonly deps: TransactionDeps<K, V>
   /** Resolves when the last transaction has completed. */
   private last: Promise<void> = Promise.resolve()
-  /** The latest wait for the coordinator. It goes on when its caller gives up. */
+  /** The latest `becomeReady` call. It keeps running even if its caller gives up. */
   private ready: Promise<void> = Promise.resolve()
   private readonly inside = new AsyncLocalStorage<OpenTransaction<K, V>>()
   private current: OpenTransaction<K, V> | null = null
   private closed = false
-  /** Consumers whose offsets may be committed, because the coordinator has not responded. */
+  /** The consumers whose offsets are in a transaction with an unknown outcome. */
   private undecided: readonly GroupProgress[] = []
 
   constructor(deps: TransactionDeps<K, V>) {
@@ -87,13 +86,13 @@ export class Transactions<K, V> {
     }
   }
 
-  /** Aborts the open transaction, unless its commit has begun, and rejects others. */
+  /** Aborts the open transaction, unless its commit has begun, and rejects all later transactions. */
   async close(): Promise<void> {
     this.closed = true
     this.current?.break(new ClosedError('the producer was closed during the transaction'))
     await this.last
     this.deps.id.close()
-    // Node 22 keeps every enabled storage, and updates each of them for every promise of the process.
+    // Disable the `AsyncLocalStorage`, because Node 22 retains every enabled instance and updates it for every promise.
     this.inside.disable()
   }
 
@@ -115,7 +114,7 @@ export class Transactions<K, V> {
     }
   }
 
-  /** Adds the consumers of the transaction to `consumers`. */
+  /** Runs the transaction once, and adds the consumers whose offsets it includes to `consumers`. */
   private async attempt<T>(
     work: Work<K, V, T>,
     consumers: Set<GroupProgress>,
@@ -124,7 +123,8 @@ export class Transactions<K, V> {
     const { id, records } = this.deps
     this.throwIfClosedOrAborted(signal)
     this.ready = this.becomeReady()
-    // An outcome can rewind consumers, which must not happen after the caller has moved on.
+    // Ignore the signal while the previous outcome is unknown. That outcome can rewind consumers, which must not happen
+    // after the caller has moved on.
     await unlessAborted(this.ready, this.undecided.length === 0 ? signal : undefined)
     this.throwIfClosedOrAborted(signal)
     this.deps.begin()
@@ -140,7 +140,7 @@ export class Transactions<K, V> {
       return result
     } catch (error) {
       for (const consumer of transaction.consumers) consumers.add(consumer)
-      // An error with `maybeCommitted` that the function throws is about a transaction of another producer.
+      // Check the state rather than `maybeCommitted`, because the function may have thrown another producer's error.
       throw id.state.isUndecided ? error : await this.abort(transaction, error)
     } finally {
       this.current = null
@@ -167,17 +167,17 @@ export class Transactions<K, V> {
     if (isCommitted) for (const consumer of consumers) consumer.committed()
     else if (consumers.length > 0) {
       for (const consumer of consumers) consumer.aborted()
-      // The records of this transaction are redelivered, too, after those of the previous one.
+      // Fail the new transaction too, because the rewind also redelivers its input records.
       throw Object.assign(this.deps.id.timedOut(), { retriable: false })
     }
   }
 
-  /** Everything up to the commit. */
+  /** Runs the application's function, then flushes its records and offsets, ready for the commit. */
   private async prepare<T>(transaction: OpenTransaction<K, V>, work: Work<K, V, T>): Promise<T> {
     const result = await this.inside.run(transaction, async () => work(transaction))
-    // It may have been aborted long ago: another one can be open now.
+    // This transaction may have been aborted while its function ran, and another one may be open by now.
     transaction.signal.throwIfAborted()
-    // A batch has failed, but its error has not arrived yet, because `sendAll` waits for other records.
+    // If a batch has failed, flush to obtain its error, which `sendAll` reports only once its other records complete.
     if (!transaction.isOpen) await this.deps.flush()
     this.checkIntact(transaction)
     this.deps.id.state.moveTo('flushing')
@@ -198,16 +198,19 @@ export class Transactions<K, V> {
       if (await id.end()) return
     } catch (error) {
       if (!id.state.isUndecided) throw error
-      // Running the function again could write everything twice.
+      // The error must not be retriable, because running the function again could write everything twice.
       throw Object.defineProperties(error as Error, { maybeCommitted: { value: true }, retriable: { value: false } })
     }
     throw id.timedOut()
   }
 
-  /** Resolves with the error to report. An abort that could not be delivered is retried before the next transaction. */
+  /**
+   * Aborts the transaction, and resolves with the error to report. A failed abort is retried before the next
+   * transaction.
+   */
   private async abort(transaction: OpenTransaction<K, V>, thrown: unknown): Promise<unknown> {
     const { id, discard, flush } = this.deps
-    // If nothing of this transaction has failed, an error about a stale epoch is that of another producer.
+    // If this transaction has not failed, a stale epoch error must come from another producer.
     const wasIntact = transaction.isOpen
     transaction.fail(thrown as Error)
     discard(() => new MillraceError('REQUEST_REFUSED', 'the record was not sent, because its transaction was aborted'))
@@ -235,7 +238,7 @@ function recordErrors(error: unknown): readonly unknown[] {
   return error instanceof SendAllError ? error.outcomes.filter((outcome) => outcome instanceof Error) : [error]
 }
 
-/** -1 unless a broker has returned the error. */
+/** Returns the Kafka error code, or -1 if the error did not come from a broker. */
 function errorCode(error: unknown): number {
   return error instanceof KafkaError ? error.code : -1
 }
@@ -244,7 +247,7 @@ function isTransient(error: unknown): boolean {
   return isRetriable(error) || TRANSIENT_ERRORS.has(errorCode(error)) || NOT_OPEN_ERRORS.has(errorCode(error))
 }
 
-/** Whether the error only says that an earlier one has failed the transaction. That one decides about a retry. */
+/** Whether the error is only a consequence of an earlier error in the transaction, which then decides about a retry. */
 function isConsequence(error: unknown): boolean {
   return recordErrors(error).every((one) => errorCode(one) === ErrorCode.TRANSACTION_ABORTABLE)
 }

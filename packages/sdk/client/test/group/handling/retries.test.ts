@@ -10,7 +10,7 @@ import { ScriptedGroup } from '../scripted-group.ts'
 const TOPIC = 'orders'
 const DEAD = 'orders.dead'
 const SOON = { delayMs: 5, maxDelayMs: 10 }
-/** A pause that no test outlives. */
+/** A retry delay longer than any test. */
 const LONG = { delayMs: 600_000, maxDelayMs: 600_000 }
 
 interface Scene extends AsyncDisposable {
@@ -25,7 +25,7 @@ async function scene(partitions = 1): Promise<Scene> {
   return { cluster, group: ScriptedGroup.on(cluster), [Symbol.asyncDispose]: () => cluster[Symbol.asyncDispose]() }
 }
 
-/** Records such as `a1`, with the key `a`. */
+/** Appends records whose key is the first letter of the value, such as `a` for `a1`. */
 function fill(cluster: FakeCluster, values: readonly string[], partition = 0): void {
   const records = values.map((value) => ({
     timestamp: 7,
@@ -109,7 +109,7 @@ describe('a record whose handler fails', () => {
       await expect.poll(() => new Set(seen)).toEqual(new Set(orderBy === 'key' ? ['b1', 'c1', 'c2'] : ['c1', 'c2']))
       fill(at.cluster, ['c3'], 1)
       await expect.poll(() => seen).toContain('c3')
-      // Closing does not wait for the next attempt, and the record comes again.
+      // Closing does not wait for the retry, and leaves the record uncommitted.
       await consumer.close()
       await running
       expect(at.group.committed.get(`${TOPIC}/0`) ?? 0).toBe(0)
@@ -143,7 +143,7 @@ describe('a record whose handler fails', () => {
     await expect.poll(() => failures).toBe(1)
     at.group.assign([1])
     await expect.poll(() => consumer.assignment).toEqual([{ topic: TOPIC, partition: 1 }])
-    // It comes again when the partition returns, although the pause of the first attempt has not ended.
+    // The record is redelivered as soon as the partition returns, although its retry delay has not elapsed.
     at.group.assign([0, 1])
     await expect.poll(() => failures).toBe(2)
     await consumer.seek({ topic: TOPIC, partition: 0 }, { offset: 1 })

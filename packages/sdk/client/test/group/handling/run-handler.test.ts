@@ -163,7 +163,7 @@ describe('a handler', () => {
       handled++
     })
     await expect.poll(() => client.metrics().bytesRead).toBeGreaterThan(4_000)
-    // So many heartbeats would be time enough to read everything.
+    // Wait for 20 heartbeats, which is long enough to read everything if memory were not limited.
     const beats = cluster.count(ConsumerGroupHeartbeatApi)
     await expect.poll(() => cluster.count(ConsumerGroupHeartbeatApi)).toBeGreaterThan(beats + 20)
     expect(client.metrics().bytesRead).toBeLessThanOrEqual(10_000)

@@ -22,7 +22,7 @@ function answerAll({ topics }: TxnOffsetCommitRequest, errorCode: ErrorCode): Tx
   }
 }
 
-/** Coordinates transactions. Returns the offsets of those that are committed, each as `partition@offset`. */
+/** Scripts a transaction coordinator. Returns the offsets of each committed transaction, as `partition@offset`. */
 function coordinateTransactions(cluster: FakeCluster): readonly (readonly string[])[] {
   const committed: string[][] = []
   let open: string[] = []
@@ -64,7 +64,10 @@ describe('batches that wait', () => {
     expect(committed).toEqual([['0@3'], ['0@5']])
   })
 
-  /** The sizes of the calls of a handler that takes `costMs` for each, over a backlog of one-record batches in two partitions. */
+  /**
+   * Returns the record count of each handler call, for a backlog of single-record batches in two partitions. `costMs`
+   * gives each call's duration.
+   */
   async function callsFor(costMs: (records: number) => number, failsAt = -1): Promise<readonly number[]> {
     await using cluster = await FakeCluster.with(TOPIC, 2)
     const values = Array.from({ length: 40 }, (_, at) => String(at))
@@ -239,7 +242,7 @@ describe('an aborted transaction', () => {
       async ({ request }) => {
         if (committed.length === 0) return 'pass'
         refused.resolve()
-        // It ends after the commits that were begun before.
+        // An empty commit waits for all earlier commits to finish.
         await consumer.commit([])
         return answerAll(request, ErrorCode.GROUP_AUTHORIZATION_FAILED)
       },
@@ -324,7 +327,7 @@ describe('a seek past the first batch of a transaction', () => {
         void consumer.close()
         return
       }
-      // No other batch joins this transaction.
+      // Advance the clock, so that no other batch joins this transaction.
       nowMs += 100
       await consumer.seek({ topic: TOPIC, partition: 0 }, { offset: 2 })
       await transaction.send({ topic: 'invoices', value: 'a' })

@@ -16,7 +16,7 @@ describe('an assignment', () => {
       signal: new AbortController().signal,
       onRebalance: () => undefined,
       onStep: (step) => {
-        // As when the answers to OffsetFetch and to a heartbeat come in one packet.
+        // Simulate the OffsetFetch and heartbeat responses arriving in the same packet.
         if (step === 'reconciled' && isNew) queueMicrotask(() => reconciler.setTarget([FIRST, SECOND]))
         if (step === 'reconciled') isNew = false
       },

@@ -41,7 +41,7 @@ describe('the cooperative assignor', () => {
         for (const { joins, leaves, topics } of changes) {
           if (members.length > leaves) members.splice(leaves, 1)
           for (let at = 0; at <= joins; at++) members.push(member(`m${made++}`, topics))
-          // Each generation takes partitions away, or gives what is free: two are enough.
+          // Two generations suffice: the first revokes partitions, and the second assigns them.
           for (let generation = 0; generation < 2; generation++) {
             members = members.map((one) => member(one.memberId, one.topics, before, generation + 1))
             const after = assign(members, partitionsOf)
@@ -69,7 +69,7 @@ describe('the cooperative assignor', () => {
     expect(sizes(first)).toEqual([5, 4])
     const members = [member('m1', ['a'], first), member('m2', ['a'], first), member('m3', ['a'])]
     const given = assign(members, partitionsOf)
-    // The new member gets nothing before the others have given it up.
+    // The new member gets no partitions until their current owners have revoked them.
     expect(sizes(given)).toEqual([3, 3, 0])
     const last = assign(
       members.map((one) => member(one.memberId, ['a'], given, 2)),

@@ -64,7 +64,7 @@ describe('a member of a classic group', () => {
     const running = consumer.run(() => undefined)
     await expect.poll(() => cluster.count(JoinGroupApi)).toBe(1)
     const closing = consumer.close()
-    // The client closes its connections in the meantime, if it does not wait for the answer.
+    // Yield first, so that a client that did not wait for the response would close its connections.
     await new Promise(setImmediate)
     close()
     await closing
@@ -89,7 +89,7 @@ describe('a member of a classic group', () => {
     cluster.time.hurry()
     await within(1_000, consumer.close())
     await running
-    // The group has never seen it.
+    // The member never joined, so it has no reason to send LeaveGroup.
     expect(cluster.count(LeaveGroupApi)).toBe(0)
   })
 
@@ -164,7 +164,7 @@ it('a leader assigns again when a topic returns that its custom assignor found m
   await expect.poll(() => counts).toEqual([2, 0, 2])
 })
 
-/** What a broker says that does not know of a topic yet, or not of its last partition. */
+/** The metadata of a stale broker that lacks a whole topic, or the topic's last partition. */
 const BEHIND: readonly [string, (topic: MetadataTopic) => Partial<MetadataTopic>][] = [
   ['a topic', () => ({ errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, partitions: [] })],
   ['a new partition', ({ partitions }) => ({ partitions: partitions.slice(0, -1) })],
@@ -207,7 +207,7 @@ describe.each(BEHIND)('the leader of a classic group whose broker does not know 
     const consumer = member(cluster)
     const running = consumer.run(() => undefined)
     await expect.poll(() => group.assigned.size).toBe(2)
-    // The last one moves to the new member, which gets it when the other one has given it up.
+    // The last partition goes to the new member, but only after its current owner has revoked it.
     expect(given()).toEqual([0, 1])
     isBehind = false
     await consumer.close()
@@ -228,7 +228,7 @@ describe('the leader of a classic group', () => {
       await expect.poll(() => group.assigned.size).toBe(2)
       const given = (id: string): number[] =>
         decodeAssignment(group.assigned.get(id) as Uint8Array).partitions.map((one) => one.partition)
-      // A broker may not know of it yet, so its member keeps it for a moment.
+      // The member keeps the partition that it claims for a while, because the broker's metadata may be stale.
       expect(given('other')).toEqual([partition])
       expect(given('only')).toEqual([0, 1])
       await consumer.close()

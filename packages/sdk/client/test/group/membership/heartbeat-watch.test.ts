@@ -80,7 +80,7 @@ describe('the watch over the heartbeats of a member', () => {
     const { near, far } = await connection()
     watch.confirmed(0)
     near.on('data', () => watch.confirmed(500))
-    // What follows in this turn is before the timers, and they are before the sockets.
+    // After this await, the code below runs first, then the timers, and then socket I/O.
     await turn()
     far.write('an answer')
     clock.nowMs = 700
@@ -95,7 +95,7 @@ describe('the watch over the heartbeats of a member', () => {
     let expiredBefore = 0
     watch.confirmed(0)
     near.on('data', () => (expiredBefore = seen.expired))
-    // What follows in this turn is before the timers, and they are before the sockets.
+    // After this await, the code below runs first, then the timers, and then socket I/O.
     await turn()
     far.write('more work')
     clock.nowMs = SESSION_MS

@@ -4,7 +4,10 @@ import { encodeAssignment, encodeSubscription } from '../../../src/group/members
 import { FakeCluster } from '../../fake-cluster.ts'
 import { ClassicGroup } from '../classic-group.ts'
 
-/** Answers the first join as Apache Kafka does after a restart: the member gets partition 0 of `old` again. */
+/**
+ * Responds to the first join as Apache Kafka does for a restarted static member, with its previous assignment:
+ * partition 0 of `old`.
+ */
 function returnPreviousAssignment(cluster: FakeCluster, topics: readonly string[]): void {
   const response = { throttleTimeMs: 0, errorCode: 0, protocolType: 'consumer', protocolName: 'cooperative-sticky' }
   const member = { memberId: 'only', groupInstanceId: 'pod-0', clientId: '', clientHost: '' }

@@ -10,7 +10,7 @@ import { ScriptedGroup } from '../scripted-group.ts'
 
 const TOPIC = 'orders'
 const LENGTH_MS = 60
-/** Only the test moves the wall clock of such a member, so its short session does not expire by chance. */
+/** The tests control this member's wall clock, so its short session cannot expire by accident. */
 const MEMBER = { group: 'billing', topics: [TOPIC], value: text, maxWaitMs: 5, sessionTimeoutMs: LENGTH_MS }
 
 /** A session with a clock that the test moves. */
@@ -39,7 +39,7 @@ class Scene {
     return this.session.awaitConfirmation(this.wallMs)
   }
 
-  /** The coordinator answers a request at once. */
+  /** Simulates an immediate response from the coordinator. */
   confirm(): this {
     this.session.confirmed(this.session.now(), LENGTH_MS)
     return this

@@ -5,7 +5,7 @@ import { SubscribedTopics } from '../../../src/group/membership/subscribed-topic
 import { FakeCluster } from '../../fake-cluster.ts'
 import { ScriptedGroup } from '../scripted-group.ts'
 
-/** What the members have sent to the group so far. */
+/** Returns the subscriptions that members have sent so far. */
 function subscriptionsOf(cluster: FakeCluster): readonly string[] {
   return cluster.seen.flatMap(({ request }) => {
     const { subscribedTopicNames = null } = request as Partial<ConsumerGroupHeartbeatRequest>
@@ -61,7 +61,7 @@ it('a member with a pattern finds a new topic within seconds', async () => {
 it('new topics are looked for less often only where their list always takes long', () => {
   const cluster = { options: { metadataMaxAgeMs: 300_000 } } as Cluster
   const topics = new SubscribedTopics(cluster, [/orders-.*/])
-  // The third answer has waited for the election of a broker.
+  // The third listing is a one-off delay, as during an election.
   const pauses = [0, 10, 20_000, 10, 1_000, 1_000].map((tookMs) => topics.pauseAfter(tookMs))
   expect(pauses).toEqual([2_000, 2_000, 2_000, 2_000, 2_000, 50_000])
 })

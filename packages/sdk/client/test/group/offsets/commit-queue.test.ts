@@ -39,7 +39,7 @@ describe('commits that share a request', () => {
     return consumer
   }
 
-  /** Answers the first commit, with this error for partition 1. The scripted group records only later ones. */
+  /** Fails partition 1 of the first commit with this error. The scripted group sees only later commits. */
   function refuseOnce(cluster: FakeCluster, code: ErrorCode): void {
     const partitions = [ErrorCode.NONE, code].map((errorCode, partitionIndex) => ({ partitionIndex, errorCode }))
     cluster.script(OffsetCommitApi, ({ request }) => ({

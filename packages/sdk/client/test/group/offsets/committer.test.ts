@@ -23,7 +23,7 @@ describe('a commit that is repeated', () => {
     let commits = 0
     for await (const { value } of consumer) {
       expect(value).toBe('a')
-      // The record comes again after the second join.
+      // The record is redelivered after the member rejoins.
       if (commits++ > 0) break
       group.refusal = ErrorCode.FENCED_MEMBER_EPOCH
       await expect(consumer.commit()).rejects.toMatchObject({ code: ErrorCode.UNKNOWN_MEMBER_ID })
@@ -73,7 +73,7 @@ describe('a commit of offsets that the program has kept', () => {
       commit: 'manual',
       onRebalance: ({ reason }) => {
         reasons.push(reason)
-        // Another member has the partition for a moment.
+        // Simulate another member briefly owning the partition and committing offset 3.
         if (reason === 'fenced') group.committed.set(name, 3)
       },
     })

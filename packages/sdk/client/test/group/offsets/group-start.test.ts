@@ -19,7 +19,7 @@ function grow(cluster: FakeCluster, value: string): void {
   cluster.write(TOPIC, partitions.length - 1, value)
 }
 
-/** Begins at the end of the partitions, and soon discovers new ones. */
+/** Starts a consumer at `latest`, with a short metadata age so that it finds new partitions quickly. */
 function read(cluster: FakeCluster, options: Partial<GroupConsumerOptions<Uint8Array, string>> = {}): Reader {
   const consumer = cluster.client({ metadataMaxAgeMs: 50 }).consumer({
     group: 'billing',

@@ -8,7 +8,10 @@ import { ScriptedGroup } from '../scripted-group.ts'
 const topic = 'refunds'
 const INTERVAL_MS = 20_000
 
-/** A member that has handled more than its group has committed in partition 0. Partition 1 has no offset. */
+/**
+ * Starts a member that has handled records beyond the committed offset of partition 0. Partition 1 has no committed
+ * offset.
+ */
 async function join(cluster: FakeCluster): Promise<{ group: ScriptedGroup; consumer: GroupConsumer }> {
   const group = ScriptedGroup.on(cluster)
   cluster.write(topic, 0, 'a', 'b', 'c')
@@ -21,7 +24,7 @@ async function join(cluster: FakeCluster): Promise<{ group: ScriptedGroup; consu
   return { group, consumer }
 }
 
-/** Holds the request of this API with the given number until the returned function is called. */
+/** Holds request number `count` of this API until the returned function is called. */
 function hold(cluster: FakeCluster, api: typeof OffsetFetchApi | typeof OffsetCommitApi, count: number): () => void {
   const { promise, resolve } = Promise.withResolvers<'pass'>()
   const held = api as typeof OffsetFetchApi
@@ -29,7 +32,10 @@ function hold(cluster: FakeCluster, api: typeof OffsetFetchApi | typeof OffsetCo
   return () => resolve('pass')
 }
 
-/** Skips time in small steps. One large step could time out a heartbeat, and so repeat the requests behind it. */
+/**
+ * Skips time in small steps. One large step could time out a heartbeat, and the requests queued behind it would be
+ * retried.
+ */
 async function skipUntil(cluster: FakeCluster, group: ScriptedGroup, isDone: () => boolean): Promise<void> {
   while (!isDone()) {
     cluster.time.skip(2_000)
@@ -39,7 +45,10 @@ async function skipUntil(cluster: FakeCluster, group: ScriptedGroup, isDone: () 
   }
 }
 
-/** The producer belongs to another client, which has a logger. The scripted group does not learn of its offset. */
+/**
+ * Commits an offset in a transaction, using a separate client with a logger. The scripted group does not see that
+ * offset.
+ */
 function commitInTransaction(cluster: FakeCluster): Promise<void> {
   const success = { throttleTimeMs: 0, errorCode: ErrorCode.NONE }
   cluster.features.set('transaction.version', 2)
@@ -120,7 +129,7 @@ describe('the renewal of offsets', () => {
     const { group } = await join(cluster)
     await skipUntil(cluster, group, () => cluster.count(OffsetCommitApi) >= 1)
     const committing = commitInTransaction(cluster)
-    // Meanwhile, other clients complete more round trips than the transaction needs.
+    // Let other clients make more round trips than the transaction needs, to show that it is blocked.
     for (let round = 0; round < 5; round++) await cluster.client().admin.listTopics()
     expect(cluster.count(TxnOffsetCommitApi)).toBe(0)
     release()

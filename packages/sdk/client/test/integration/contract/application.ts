@@ -9,7 +9,7 @@ import {
   type RunOptions,
 } from '@millrace/client'
 
-/** The columns of the contract. */
+/** The consumption modes, one per column of the consumer contract's table. */
 export const MODES = [
   'for await',
   'run',
@@ -22,23 +22,26 @@ export const MODES = [
 export type Mode = (typeof MODES)[number]
 
 export const UNDECODABLE = 'no JSON'
-/** Longer than a session, which a group waits out if a member could not leave. */
+/** Longer than the session timeout, which a group must wait out if a member could not leave. */
 const TIMEOUT_MS = 100_000
 
 export type NumberRecord = ConsumedRecord<Uint8Array, number>
-/** Loops have no signal. */
+/** Handles records. `signal` is absent in the modes that use a `for await` loop. */
 export type Handler = (records: readonly NumberRecord[], signal?: AbortSignal) => unknown
 export type InstanceOptions = Partial<GroupConsumerOptions<Uint8Array, number>> & { readonly run?: RunOptions }
 
 export interface Instance {
-  /** Null for a queue. */
+  /** The group consumer, or null in queue mode. */
   readonly consumer: GroupConsumer<Uint8Array, number> | null
-  /** Resolves with the error that has stopped it, or with null. */
+  /** Resolves when the instance stops, with its error or null. */
   readonly ended: Promise<Error | null>
   close(options?: CloseOptions): Promise<void>
 }
 
-/** An application that consumes numbers in one of the modes. Its topic and its group have its name. Transactions copy each number to a second topic. */
+/**
+ * An application that consumes numbers in one of the modes. Its topic and group are named after it. In transactional
+ * mode, it copies each number to a second topic.
+ */
 export class Application {
   readonly client: Client
   readonly mode: Mode
@@ -95,7 +98,8 @@ export class Application {
     const offsets = await (this.mode === 'Queue' ? shareGroups : groups).offsets(this.name)
     const found = offsets.find((one) => one.partition === partition)
     if (found === undefined) return 0
-    // Apache Kafka's start offset of a share group can stay behind records that are finished.
+    // Treat a lag of 0 as fully committed, because in Apache Kafka a share group's start offset can trail the finished
+    // records.
     if (!('lag' in found) || found.lag !== 0) return Math.max(0, found.offset)
     return Math.max(found.offset, latest)
   }
@@ -104,7 +108,7 @@ export class Application {
     return until(`offset ${offset} is committed`, async () => (await this.committed()) === offset)
   }
 
-  /** Rejects while the group has members. */
+  /** Sets the group's offset. Rejects while the group has members. */
   moveOffset(offset: number, partition = 0): Promise<void> {
     const { groups, shareGroups } = this.client.admin
     return (this.mode === 'Queue' ? shareGroups : groups).alterOffsets(this.name, [
@@ -112,7 +116,7 @@ export class Application {
     ])
   }
 
-  /** What transactions have committed. */
+  /** Reads the committed values of the output topic. */
   async output(): Promise<readonly (number | null)[]> {
     const consumer = this.client.consumer({
       assign: [{ topic: this.outputTopic }],

@@ -33,7 +33,7 @@ export const PROGRAM_PROPERTIES = {
   'group.share.delivery.count.limit': '10',
 }
 
-/** The rows of the contract, and lost connections. */
+/** The possible events: the rows of the consumer contract's table, plus lost connections. */
 export const EVENTS = [
   'undecodable',
   'error',
@@ -48,9 +48,12 @@ export const EVENTS = [
 ] as const
 export type ProgramEvent = (typeof EVENTS)[number]
 
-/** Without these, no record may be delivered twice. */
+/** The only events that may cause a record to be delivered twice. */
 const REDELIVERING: readonly ProgramEvent[] = ['error', 'seek', 'deadline', 'disconnect']
-/** Queues have no such calls, and the broker decides about a share group above the log. */
+/**
+ * Events that do not apply to queues. They cannot pause or seek, and the broker handles a share group's offset beyond
+ * the log end.
+ */
 const NOT_IN_QUEUES: readonly ProgramEvent[] = ['pause', 'seek', 'above the log']
 const RECORDS_PER_PARTITION = 30
 
@@ -58,14 +61,14 @@ export interface ProgramOptions {
   readonly connection: ConnectionOptions
   readonly mode: Mode
   readonly seed: number
-  /** The program draws from these. */
+  /** The events from which the program picks at random. */
   readonly events: readonly ProgramEvent[]
 }
 
 interface TrackedRecord {
-  /** Happens once, when the record is delivered. */
+  /** The event that the record triggers on delivery. It fires only once. */
   event: ProgramEvent | null
-  /** False if it is deleted or cannot be decoded. */
+  /** False if the record is deleted or cannot be decoded. */
   isValid: boolean
   handled: number
 }
@@ -73,18 +76,17 @@ interface TrackedRecord {
 interface Member {
   readonly instance: Instance
   readonly paused: Set<number>
-  /** By partition: the offset of a seek, until the next record. */
+  /** Each partition's seek target, kept until its next record arrives. */
   readonly sought: Map<number, number>
 }
 
 class PlannedError extends Error {}
 
 /**
- * An application whose records trigger random events, with an operator who restarts it and skips poison records as the manual says. A seed repeats the
- * program, but not its timing.
+ * An application whose records trigger random events. A simulated operator restarts it and skips poison records,
+ * following the manual. A seed reproduces the program, but not its timing.
  */
 export class RandomProgram {
-  /** The events that have happened. */
   readonly events: ProgramEvent[] = []
   private readonly draw: Draw
   private readonly application: Application
@@ -107,7 +109,7 @@ export class RandomProgram {
     this.trace.push(`${mode}, seed ${seed}: ${JSON.stringify(this.options)}`)
   }
 
-  /** Rejects with the first violation of the contract, and what led to it. */
+  /** Runs the program. Rejects with the first contract violation and the events that led to it. */
   async run(): Promise<void> {
     const { application } = this
     try {
@@ -156,7 +158,7 @@ export class RandomProgram {
     }
   }
 
-  /** Does the operator's work, and checks the commits. True when they have reached the end. */
+  /** Acts as the operator, and checks the committed offsets. Returns true once they have reached the log end. */
   private async supervise(): Promise<boolean> {
     const { application } = this
     if (this.poison.length > 0) await this.stopAll()
@@ -235,7 +237,7 @@ export class RandomProgram {
       paused.add(partition)
       void sleep(200).then(() => paused.delete(partition) && consumer.resume({ topic, partition }))
     } else if (event === 'seek') {
-      // With key order, earlier records may still be waiting, and a seek past them would skip them.
+      // Never seek past an unhandled record. With per-key ordering, earlier records may still be waiting.
       const target = this.logs[partition]?.findIndex(
         ({ isValid, handled }, at) => isValid && (handled === 0 || at >= offset - 5),
       )
@@ -250,7 +252,7 @@ export class RandomProgram {
     if (this.violations.length > 0) throw new Error(this.violations[0])
     const isTransactional = application.mode === 'runInTransactions'
     let counts = records.map(({ handled }) => handled)
-    // The markers of the last transaction reach its partitions one by one.
+    // Poll, because the last transaction's markers reach its partitions one by one.
     if (isTransactional)
       await until('every record is in the output', async () => {
         const output = await application.output()
@@ -310,7 +312,10 @@ function drawBatchOptions(draw: Draw): InstanceOptions {
   }
 }
 
-/** Each program has only some kinds of events, so that the others do not hide their effects. */
+/**
+ * Generates random logs. Each program uses only some kinds of events, so that one kind does not mask the effects of
+ * another.
+ */
 function drawLogs(draw: Draw, events: readonly ProgramEvent[]): readonly (readonly TrackedRecord[])[] {
   const logs = Array.from({ length: draw.between(1, 3) }, () =>
     Array.from({ length: RECORDS_PER_PARTITION }, (): TrackedRecord => ({ event: null, isValid: true, handled: 0 })),

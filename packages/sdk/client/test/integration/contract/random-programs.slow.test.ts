@@ -7,7 +7,7 @@ const FIRST = Number(process.env['MILLRACE_SEED'] ?? 1)
 const cluster = await createTestCluster({ properties: PROGRAM_PROPERTIES })
 afterAll(() => cluster.close())
 
-// Programs run together, because they mostly wait for their groups.
+// Run the programs concurrently, because they spend most of their time waiting for their groups.
 for (let first = FIRST; first < FIRST + 3 * inject('depth'); first += 3)
   test.concurrent.each(MODES)(
     `random programs from seed ${first} keep the contract: %s`,

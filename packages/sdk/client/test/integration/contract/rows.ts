@@ -5,7 +5,7 @@ import { type Application, type Instance, type InstanceOptions, outcome, UNDECOD
 export interface Row {
   /** Causes the event, and returns what the application saw. */
   readonly observe: (application: Application) => Promise<object>
-  /** What each text of a cell promises about that. */
+  /** The expected observation for each cell text in the row. */
   readonly cells: Readonly<Record<string, object>>
 }
 
@@ -13,7 +13,7 @@ interface Trial extends Instance {
   readonly delivered: unknown[]
 }
 
-/** Time for a consumer to do what it should not. */
+/** How long to watch for something that a consumer must not do. */
 const GRACE_MS = 300
 const ALL = [0, 1, 2, 3, 4]
 
@@ -24,7 +24,7 @@ async function begin(
   options: InstanceOptions = {},
 ): Promise<Trial> {
   const delivered: unknown[] = []
-  // Otherwise it would depend on timing which of the written batches are merged.
+  // Fetch one batch at a time, or timing would decide which batches are merged.
   const unmerged = application.mode === 'runBatches' && { maxPartitionBytes: 1 }
   await application.write([[0, 1]])
   const instance = application.start(
@@ -38,7 +38,7 @@ async function begin(
   return { ...instance, delivered }
 }
 
-/** Waits until an instance has stopped. It is closed once it has committed `end`. */
+/** Waits until the instance stops by itself or commits `end`, then closes it and returns what it observed. */
 async function finish(application: Application, trial: Trial, end = 5): Promise<object> {
   let hasEnded = false
   void trial.ended.then(() => (hasEnded = true))
@@ -51,7 +51,7 @@ async function finish(application: Application, trial: Trial, end = 5): Promise<
   return { delivered, committed: await application.committed(), error, output }
 }
 
-/** What the next instance gets. */
+/** Starts a new instance, and returns what it receives. */
 function restart(application: Application, options: InstanceOptions = {}): Promise<object> {
   const delivered: unknown[] = []
   const instance = application.start((records) => delivered.push(...records.map(({ value }) => value)), options)
@@ -118,7 +118,7 @@ async function seek(application: Application): Promise<object> {
   return { refusal, next: await restart(application) }
 }
 
-/** With the range assignor a member releases its partition at every rebalance. */
+/** Causes a rebalance with the range assignor, under which a member always releases its partition. */
 async function rebalance(application: Application): Promise<object> {
   const eager = { protocol: 'classic', assignor: 'range' } as const
   const mayEnd = Promise.withResolvers<void>()
@@ -137,7 +137,7 @@ async function rebalance(application: Application): Promise<object> {
   return { ...result, uncommittedAtRelease: uncommitted[0] }
 }
 
-/** The log has the offsets 3 and 4. */
+/** Builds the row for a committed offset outside the log, which holds only offsets 3 and 4. */
 function outOfRange(offset: number, queueCell: Row['cells']): Row {
   const earliest = { delivered: [3, 4], committed: 5, error: null }
   return {
@@ -186,7 +186,7 @@ async function closeDeadline(application: Application): Promise<object> {
   const signal = await begun.promise
   if (!trial.delivered.includes(4)) await application.untilCommitted(3)
   await trial.close({ timeoutMs: 50 })
-  // Nothing can end a loop but its body.
+  // A loop has no abort signal, so it ends only when its body is allowed to return.
   if (signal === undefined) mayEnd.resolve()
   return { ...(await finish(application, trial)), isAborted: signal?.aborted }
 }

@@ -20,10 +20,10 @@ import { ScriptedGroup } from '../../group/scripted-group.ts'
 import { failureOf, within } from '../../promises.ts'
 
 const ALWAYS = Number.POSITIVE_INFINITY
-/** The fields of a coordinator in older versions of the answer. */
+/** The fields that only older versions of the FindCoordinator response use. */
 const OLDER = { errorCode: 0, errorMessage: null, nodeId: 0, host: '', port: 0 }
 
-/** Coordinates transactions on the first broker. With `version` 2 each end raises the epoch. */
+/** Starts a cluster whose first broker coordinates transactions. With `version` 2, each EndTxn bumps the epoch. */
 async function coordinating(version: 1 | 2): Promise<FakeCluster> {
   const cluster = await FakeCluster.start()
   cluster.topic('t')
@@ -82,7 +82,7 @@ const ends = (cluster: FakeCluster): string[] =>
   requests<EndTxnRequest>(cluster, EndTxnApi).map(
     ({ committed, producerEpoch: of }) => `${committed ? 'commit' : 'abort'} ${of}`,
   )
-/** Lets the next answers to an API get lost. The scripts that a test adds come after those of the coordinator, so it puts them first. */
+/** Moves the script that `add` registers to the front, so that it takes precedence over the coordinator's scripts. */
 function first(cluster: FakeCluster, add: () => void): void {
   const { scripts } = cluster as unknown as { scripts: unknown[] }
   add()
@@ -160,7 +160,10 @@ describe('a transaction', () => {
     expect(ends(cluster)).toEqual(['abort 0', 'commit 1'])
   })
 
-  /** Runs a transaction whose commit gets no answer. Returns what its consumer is told, and lets later commits get answers. */
+  /**
+   * Runs a transaction whose commit gets no response, and returns the notifications to its consumer. Later commits work
+   * normally.
+   */
   async function withoutAnswer(cluster: FakeCluster, producer: Producer): Promise<readonly string[]> {
     let isLost = true
     first(cluster, () => cluster.script(EndTxnApi, () => (isLost ? 'close' : 'pass'), ALWAYS))
@@ -320,7 +323,10 @@ describe('a transaction that waits for its coordinator', () => {
 })
 
 describe('a consumer that runs in transactions', () => {
-  /** The coordinator does not answer the first commit for longer than the client asks, and has carried it out or not. Returns the batches that were handled. */
+  /**
+   * Runs a consumer whose first commit has the given outcome, but gets no response until the client has timed out.
+   * Returns the handled batches.
+   */
   async function handledAfter(outcome: 'committed' | 'aborted'): Promise<readonly string[]> {
     await using cluster = await coordinating(2)
     cluster.topic('in')
@@ -414,7 +420,7 @@ describe('a consumer that runs in transactions', () => {
 describe('a transaction with batches that are too large for the topic', () => {
   const values = Array.from({ length: 60 }, (_, at) => `${at}`.padEnd(100))
 
-  /** Accepts batches of up to 500 bytes, in the order of their sequence numbers. */
+  /** Starts a cluster that enforces sequence numbers and a batch limit of 500 bytes. */
   async function withSizeLimit(): Promise<FakeCluster> {
     const cluster = await coordinating(2)
     const check = ({ request }: { readonly request: ProduceRequest }) => {

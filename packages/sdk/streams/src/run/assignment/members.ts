@@ -10,13 +10,12 @@ export interface MembersOptions {
   readonly rollout: () => RolloutData
   readonly directory: string
   readonly standbys: number
-  /** The stateful tasks. */
   readonly stateful: () => readonly string[]
-  /** How many changes the copies on this worker have applied. */
+  /** Returns how many changes this worker's copy of each task's state has applied. */
   readonly copies: () => Readonly<Record<string, number>>
 }
 
-/** The form in which workers exchange their data. It names the directory `folder`. */
+/** The wire format of `MemberData`, in which `directory` is called `folder`. */
 type SentData = Omit<MemberData, 'directory'> & { readonly folder: string }
 
 /** The name of a task: the first topic that it reads, and the partition. */
@@ -24,14 +23,14 @@ export function taskName({ work, part }: WorkPart): string {
   return `${work}-${part}`
 }
 
-/** What this worker knows about the others, and reports to them. */
+/** Tracks the other workers of the group, and builds the data that this worker sends them. */
 export class Members {
   private readonly options: MembersOptions
   private readonly directory: string
   private readonly start: string
   private all: readonly Member[] = []
   private ownId = ''
-  /** By task that is being reassigned: its previous owner. */
+  /** The previous owner of each task that is being reassigned. */
   private readonly moving = new Map<string, Member>()
   /** The parsed data of all members, cached because the group needs it for each task. */
   private readonly decoded = new Map<string, MemberData>()
@@ -42,7 +41,7 @@ export class Members {
     this.start = options.world.uuid()
   }
 
-  /** What this worker reports to the others. */
+  /** Returns the member data that this worker sends to the other workers. */
   data(): string {
     const { address, version, copies, rollout } = this.options
     const data: SentData = {
@@ -56,12 +55,12 @@ export class Members {
     return JSON.stringify(data)
   }
 
-  /** For the group leader. */
+  /** Returns the cost of assigning a task to a member. Only the group leader calls this. */
   costOf(part: WorkPart, data: string, all: readonly string[]): number {
     const members = all.map((one) => this.decode(one))
     const task = taskName(part)
     const last = this.ownerOf(task) ?? this.moving.get(task)
-    // A restarted worker is a new member: its version may have been replaced in the meantime.
+    // A restarted worker counts as a new member, because it may now run a different version.
     const isHere = members.some(
       (one) => one.directory === last?.directory && one.address === last.address && one.start === last.start,
     )
@@ -69,7 +68,7 @@ export class Members {
     return costOfMove(task, this.decode(data), { members, owner, standbys: this.options.standbys })
   }
 
-  /** The group has assigned the tasks. Returns all workers. */
+  /** Called when the group has assigned the tasks. Returns all workers. */
   assigned(members: readonly WorkGroupMember[], ownId: string): readonly Member[] {
     this.decoded.clear()
     this.ownId = ownId
@@ -82,7 +81,10 @@ export class Members {
     return this.all
   }
 
-  /** The tasks for which this worker is a standby. `present` has the current ones: while a task is being reassigned, its standbys stay. */
+  /**
+   * Returns the tasks for which this worker should keep a standby. A current standby (in `present`) is kept while its
+   * task is being reassigned.
+   */
   standbys(present: readonly string[]): ReadonlySet<string> {
     const stateful = this.options.stateful()
     const known = new Set(stateful)
@@ -92,7 +94,7 @@ export class Members {
     return new Set([...standbyAssignment, ...moving])
   }
 
-  /** Whether another worker has so many more tasks that this one should get a task for which it is a standby. */
+  /** Whether the load is so uneven that this worker should take over a task for which it has a standby. */
   hasTooMany(task: string): boolean {
     const own = this.all.find(({ id }) => id === this.ownId)
     return (this.ownerOf(task)?.tasks.length ?? 0) >= (own?.tasks.length ?? Infinity) + 2

@@ -1,44 +1,49 @@
 /** What a worker reports to workers of other application versions. Earlier versions of this library do not send it. */
 export interface RolloutData {
-  /** As in `History`. */
+  /** The oldest version that assigns topics to the same tasks. See `History`. */
   readonly sharesTasksFrom: number
-  /** By sub-topology: the number of its tasks. */
+  /** The number of tasks of each sub-topology. */
   readonly tasksOf: Readonly<Record<string, number>>
-  /** Whether it has stopped all of its tasks for a newer version, and accepts no more. */
+  /** Whether the worker has given up all of its tasks to a newer version, and accepts no more. */
   readonly hasYielded: boolean
 }
 
 /** What each worker reports to the others. */
 export interface MemberData extends Partial<RolloutData> {
-  /** Where other processes reach it. */
+  /** The URL at which other processes can reach the worker. */
   readonly address: string
   /** The application version. 0 for workers of earlier versions of this library. */
   readonly version: number
-  /** Its state directory, with the host name. Workers with the same directory share the copies in it. */
+  /** The worker's host name and state directory. Workers with the same value share their local state. */
   readonly directory: string
-  /** Changes with each start. Missing in earlier versions of this library. */
+  /** An ID that changes each time the worker starts. Earlier releases do not send it. */
   readonly start?: string
-  /** By task: how many changes its copy has applied. */
+  /** How many changes the worker's copy of each task's state has applied. */
   readonly copies: Readonly<Record<string, number>>
 }
 
 export interface Member extends MemberData {
   readonly id: string
-  /** The tasks that it runs. */
   readonly tasks: readonly string[]
 }
 
-/** A copy that lags no more than this is caught up: as many changes as in Kafka Streams, or 1% of all. */
+/**
+ * A copy of the state counts as caught up if it lags by at most this many changes (as in Kafka Streams), or by at most
+ * 1%.
+ */
 const MAX_LAG_RECORDS = 10_000
 const MAX_LAG_SHARE = 0.01
 
-/** More than the cost of any lag. */
+/** The cost of giving a task to a worker of the wrong version. It exceeds the cost of any lag. */
 const OTHER_VERSION = 3
 
 /**
- * The cost for a worker to take over a task, for `WorkGroup`. With standbys, a running task moves only to a worker with a caught-up copy. Without them no
- * worker would ever have one, so it moves anyway. During a rolling upgrade, a running task stays with its version, and an unassigned one goes to the
- * newest.
+ * Returns the cost of moving a task to a worker, for `WorkGroup`.
+ *
+ * With standbys, a running task moves only to a worker whose state is caught up. Without standbys no worker would ever
+ * catch up, so the task moves anyway.
+ *
+ * During a rolling upgrade, a running task stays with its version, and an unassigned task goes to the newest version.
  */
 export function costOfMove(
   task: string,

@@ -14,7 +14,7 @@ export class CommitRecords {
   private readonly partition: number
   private readonly counts: PartitionCounts
   private readonly written: Pick<WrittenTopics, 'limits'>
-  /** The changelog topics by store, and the reverse. */
+  /** The changelog topic of each store. `stores` is the reverse mapping. */
   private readonly topics: ReadonlyMap<string, string>
   private readonly stores: ReadonlyMap<string, string>
 
@@ -42,7 +42,7 @@ export class CommitRecords {
     return { topic, partition, key, value, headers, timestamp }
   }
 
-  /** Returns the changelog records in groups, as in `Commit`. */
+  /** Returns the changelog records, grouped in the order in which they must be written. */
   ofChanges(changes: readonly StoreChange[], now: number): CommitRecord[][] {
     const { partition } = this
     const toRecord = ({ store, key, value, timestamp }: StoreChange): CommitRecord => {

@@ -3,7 +3,7 @@ import type { Task } from '../../task/task.ts'
 import type { RunSettings } from '../options.ts'
 import type { World } from '../world.ts'
 
-/** Stragglers that begin within this many of their durations after a commit was due postpone it further. */
+/** Limits how long new stragglers (unusually slow calls) can postpone a due commit, in multiples of their duration. */
 const MAX_ROUNDS = 3
 
 export interface CommitWaitDeps {
@@ -14,8 +14,11 @@ export interface CommitWaitDeps {
 }
 
 /**
- * The wait of one commit until no row is in an asynchronous step. The task takes no records meanwhile, or that moment
- * might never come. The exception is a straggler: the commit must wait for it anyway, so the other slots keep working.
+ * Holds a commit back until no row is in an asynchronous step. The task takes no new records meanwhile, or the steps
+ * might never drain.
+ *
+ * The exception is a straggler, an unusually slow call. The commit must wait for it anyway, so the task keeps its other
+ * call slots busy.
  */
 export class CommitWait {
   private readonly deps: CommitWaitDeps

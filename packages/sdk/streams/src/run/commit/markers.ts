@@ -11,7 +11,10 @@ export class MarkerWriter {
   private readonly world: Pick<World, 'wallMs'>
   private readonly counts: PartitionCounts
   private readonly written: Pick<WrittenTopics, 'limits'>
-  /** The topics whose readers know that the task is active. In an earlier run it may have reported that it is idle. */
+  /**
+   * The topics whose readers have been told that this task is active. Other readers may still consider it idle from an
+   * earlier run.
+   */
   private readonly active = new Set<string>()
 
   constructor(world: Pick<World, 'wallMs'>, counts: PartitionCounts, written: Pick<WrittenTopics, 'limits'>) {
@@ -20,7 +23,10 @@ export class MarkerWriter {
     this.written = written
   }
 
-  /** A task that was idle also reports before its records. The markers of other tasks can arrive among them, and would make the rest late. */
+  /**
+   * Adds a marker to a commit. A task that was idle also sends a marker ahead of its records. Otherwise markers from
+   * other tasks could advance the watermark in between and make the remaining records late.
+   */
   add(records: CommitRecord[], topic: string, marker: Marker): void {
     if (!marker.isIdle && !this.active.has(topic) && records.some((record) => record.topic === topic))
       records.unshift(...this.broadcast(topic, { from: marker.from, time: null, isIdle: false }))

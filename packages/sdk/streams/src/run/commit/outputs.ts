@@ -4,19 +4,18 @@ import { KafkaError, SendAllError, type SendError } from '@millrace/client'
 import type { RecordContent } from '../../task/topic-limits.ts'
 import { sleep, type World } from '../world.ts'
 
-/** A record of a commit. */
 export type CommitRecord = Omit<RecordContent, 'headers'> &
   Partial<RecordContent> &
   Pick<ProducerRecord, 'topic' | 'partition'>
 
-/** What a task commits at a time. */
+/** Everything that a task writes in one commit. */
 export interface Commit {
   readonly records: readonly CommitRecord[]
-  /** For the changelogs, in the order in which they must be written. */
+  /** The changelog records, grouped in the order in which they must be written. */
   readonly changes: readonly (readonly CommitRecord[])[]
   /** Where the task resumes after a restart. */
   readonly offsets: readonly NewOffset[]
-  /** It is called with acknowledged records before the commit continues, and throws to prevent that. */
+  /** Called with the acknowledged records. It can throw to stop the commit. */
   readonly check?: (sent: readonly SentRecord[]) => void
 }
 
@@ -34,11 +33,11 @@ export interface Refused {
   readonly code: ErrorCode
 }
 
-/** Brokers have rejected records of a commit. */
+/** Thrown when brokers reject records of a commit. */
 export class RefusedCommit extends Error {
   override readonly name = 'RefusedCommit'
   readonly fix: string | null
-  /** A function, so that the records are not logged. */
+  /** Returns the rejected records. It is a function so that they are not logged with the error. */
   readonly refused: () => readonly Refused[]
 
   constructor(cause: KafkaError, refused: readonly Refused[]) {
@@ -55,7 +54,7 @@ const REJECTION_CODES: ReadonlySet<number> = new Set([
   ErrorCode.INVALID_RECORD,
 ])
 
-/** The error of sending these records, as a `RefusedCommit` if it is one. */
+/** Converts a send error to a `RefusedCommit` if brokers rejected specific records. */
 function explainError(error: unknown, records: readonly CommitRecord[]): unknown {
   if (!(error instanceof SendAllError)) return error
   const found = records.flatMap((record, at) => {
@@ -63,17 +62,20 @@ function explainError(error: unknown, records: readonly CommitRecord[]): unknown
     return outcome instanceof KafkaError && REJECTION_CODES.has(outcome.code) ? [{ record, outcome }] : []
   })
   if (found[0] === undefined) return error
-  // After an attempt without a response, all records of a batch have the error of one of them.
+  // If an earlier attempt received no response, every record of the batch carries the same error, so none of them can
+  // be blamed.
   const blamed = found.filter(({ outcome }) => (outcome as Partial<SendError>).maybeWritten !== true)
   if (blamed.length === 0) return Object.assign(error, { retriable: true })
   const refused = blamed.map(({ record, outcome }) => ({ record: { headers: [], ...record }, code: outcome.code }))
   return new RefusedCommit(found[0].outcome, refused)
 }
 
-/** A task has checked the size of its records, and recognizes its own headers by their position, so the producer must add none. */
+/**
+ * The producer must not add trace headers: the task has already checked the record sizes, and it finds its own headers
+ * by position.
+ */
 const PRODUCER = { lingerMs: 0, injectTraceContext: false }
 
-/** The batch size of the producer. */
 export interface Batching {
   readonly maxBatchBytes?: number
 }
@@ -114,17 +116,20 @@ export class ExactlyOnce implements Outputs {
   }
 }
 
-/** The group is rebalancing, so the commit must wait for the next generation. */
+/** Errors that mean the group is rebalancing, so the commit must wait for the next generation. */
 const REBALANCE_ERRORS: ReadonlySet<number> = new Set([ErrorCode.REBALANCE_IN_PROGRESS, ErrorCode.ILLEGAL_GENERATION])
 const PAUSE_MS = 50
-/** For the records of a commit, and for its offsets. Afterwards the task restarts, or stops if the worker is closing. */
+/**
+ * The timeout for delivering a commit's records, and for committing its offsets. On expiry the task restarts, or stops
+ * if the worker is closing.
+ */
 const DELIVERY_MS = 30_000
 
 interface AtLeastOnceDeps {
   readonly world: World
   readonly client: Client
   readonly group: WorkGroup
-  /** It is aborted when another worker may be about to own the task. */
+  /** Aborted when another worker may be about to take over the task. */
   readonly dropped: AbortSignal
 }
 
@@ -138,19 +143,20 @@ export class AtLeastOnce implements Outputs {
     this.world = world
     this.group = group
     this.mayWrite = group.lease()
-    // Nothing fences this producer. Its results and changes would overwrite the newer ones of the next owner.
+    // This producer cannot be fenced, so it must stop when the task is lost. Otherwise it would overwrite the next
+    // owner's newer results and changes.
     this.producer = client.producer({
       ...PRODUCER,
       deliveryTimeoutMs: DELIVERY_MS,
       mayWrite: this.mayWrite,
       ...batching,
     })
-    // This also withdraws the requests that a network partition holds up.
+    // Closing the producer also cancels requests that are stuck behind a network partition.
     dropped.addEventListener('abort', () => void this.producer.close({ timeoutMs: 0 }), { once: true })
   }
 
   async begin(): Promise<void> {
-    // Nothing is left open without transactions.
+    // There is no open transaction to abort.
   }
 
   /**

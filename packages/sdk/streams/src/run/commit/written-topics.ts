@@ -16,7 +16,7 @@ import type { RunSettings } from '../options.ts'
 import { type Refused, RefusedCommit } from './outputs.ts'
 import type { World } from '../world.ts'
 
-/** The default of a producer. */
+/** The producer's default batch size. */
 const BATCH_BYTES = 900_000
 /** Limits inferred from rejections expire with the first commit after this time, because the topic may accept more by then. */
 const LEARNED_MS = 60_000
@@ -35,18 +35,23 @@ export function writtenBy(
 }
 
 /**
- * The limits of the topics that a task writes. It reads their settings at each start. If a commit is still rejected, the settings have changed, the worker is
- * not authorized to read them, or its clock differs from the broker's. It then infers the limit from the rejection, and the next attempt finds the record.
+ * Tracks the limits of the topics that a task writes to, reading their settings whenever the task starts.
+ *
+ * A commit can still be rejected if the settings have changed or are unreadable, or if the clocks of worker and broker
+ * differ. The limit is then inferred from the rejection, so that the next attempt can identify the offending record.
  */
 export class WrittenTopics {
-  /** As in `TaskOptions`. It takes time, so it is enabled after the first commit with a value that could not be stored. */
+  /**
+   * Whether values are validated as they are stored (see `TaskOptions`). That is slow, so it is enabled only after a
+   * commit has failed on an unstorable value.
+   */
   checksState = false
   private readonly world: World
   private readonly client: Pick<Client, 'admin'>
   private readonly topics: readonly string[]
   private readonly log: Logger
   private readonly settings = new Map<string, TopicLimits>()
-  /** Stricter than the settings. */
+  /** The limits inferred from rejections, which are stricter than the topic settings. */
   private readonly learned = new Map<string, TopicLimits>()
   private learnedBatchBytes = BATCH_BYTES
   private learnedAt = -Infinity
@@ -66,7 +71,10 @@ export class WrittenTopics {
     return this.learned.get(topic) ?? this.settings.get(topic) ?? NO_LIMITS
   }
 
-  /** A size that all topics accept: a transaction cannot split a rejected batch. The producer only estimates the last record of a batch. */
+  /**
+   * A batch size that all topics accept, since a transaction cannot split a rejected batch. It leaves a margin, because
+   * the producer only estimates the size of a batch's last record.
+   */
   get maxBatchBytes(): number {
     const min = Math.min(...this.topics.map((topic) => this.limits(topic).maxBytes))
     return Math.max(1, Math.floor(Math.min(this.learnedBatchBytes, 0.875 * min)))
@@ -90,7 +98,7 @@ export class WrittenTopics {
           { error: outcome },
           'cannot read the limits of a topic, so each rejected result restarts the task',
         )
-        // The known limits may have been raised since, and must not fail a record.
+        // Forget the cached limits. They may have been raised since, and a stale limit must not fail a record.
         if (this.settings.delete(topic)) hasChanged = true
       }
       if (outcome instanceof Error) continue
@@ -115,7 +123,7 @@ export class WrittenTopics {
     const isRefused =
       error instanceof RefusedCommit || (error instanceof StepError && error.cause instanceof RefusedError)
     if (error instanceof SendAllError && error.outcomes.some(isAborted) && !error.outcomes.some(endsTransaction)) {
-      // This is all that a transaction reports about a batch that was too large.
+      // Try smaller batches, because a transaction reports no more specific error for an oversized batch.
       this.learnedBatchBytes = this.maxBatchBytes / 4
       this.learnedAt = this.world.now()
     }
@@ -126,7 +134,7 @@ export class WrittenTopics {
     return error instanceof RefusedCommit && error.refused().filter((one) => this.learn(one)).length > 0
   }
 
-  /** Returns whether the limit is new. */
+  /** Infers a topic limit from a rejected record. Returns whether the limit is new. */
   private learn({ record, code }: Refused): boolean {
     const { topic, key, timestamp } = record
     const known = this.limits(topic)
@@ -136,7 +144,8 @@ export class WrittenTopics {
       change = batchBytes(record) <= known.maxBytes ? { maxBytes: batchBytes(record) - 1 } : null
     else if (known.refusedTimes?.has(timestamp) !== true) {
       const { beforeMs } = this.settings.get(topic) ?? NO_LIMITS
-      // It became too old in flight, and so would the next records of a backlog in each attempt.
+      // If the record became too old in flight, add a margin. Otherwise the next records of a backlog would fail in the
+      // same way on every attempt.
       const margin =
         timestamp < this.world.wallMs() - beforeMs
           ? { beforeMs: beforeMs - Math.min(TRANSIT_MARGIN_MS, beforeMs / 2) }
@@ -154,7 +163,7 @@ function isAborted(outcome: unknown): boolean {
   return outcome instanceof KafkaError && outcome.code === ErrorCode.TRANSACTION_ABORTABLE
 }
 
-/** A reason for an abort that has nothing to do with sizes. */
+/** Whether this outcome aborts a transaction for a reason unrelated to batch size. */
 function endsTransaction(outcome: unknown): boolean {
   return isRetriable(outcome) || (outcome instanceof KafkaError && outcome.code === ErrorCode.INVALID_PRODUCER_EPOCH)
 }
@@ -162,7 +171,7 @@ function endsTransaction(outcome: unknown): boolean {
 export function parseLimits(configs: readonly Pick<ConfigEntry, 'name' | 'value'>[]): TopicLimits {
   const text = (name: string): string | null => configs.find((one) => one.name === name)?.value ?? null
   const min = (...names: string[]): number => Math.min(...names.map((name) => Number(text(name) ?? Infinity)))
-  // Before Kafka 3.6 there was one limit for both directions.
+  // Before Kafka 3.6, a single setting limited both past and future timestamps.
   const limitMs = (name: string): number =>
     text('message.timestamp.type') === 'LogAppendTime'
       ? Infinity

@@ -9,7 +9,7 @@ const POLL_INTERVAL_MS = { min: 1_000, max: 10_000 }
 
 export interface InputWatchDeps extends OutageWatchDeps {
   readonly client: Client
-  /** The topics that are read, and that of the stored topology. */
+  /** The input topics, plus the topic that stores the topology. */
   readonly topics: readonly string[]
   /** How many partitions of a topic the worker reads; infinite if new ones do not matter. */
   readonly partitionCount: (topic: string) => number
@@ -20,9 +20,12 @@ export interface InputWatchDeps extends OutageWatchDeps {
 
 /** Detects that partitions were added to the inputs of a running application, or that its cluster was restored from a backup. */
 export class InputWatch {
-  /** The cluster has none of the topics, like one that has replaced a lost cluster and awaits its restore. */
+  /** Whether the cluster has none of the topics, as when a replacement cluster has not been restored yet. */
   isClusterEmpty = false
-  /** The tasks may be restarting or waiting for a commit during an outage, and then do not notice it themselves. */
+  /**
+   * Detects outages for the whole worker. A task that is restarting or waiting for a commit would not notice them
+   * itself.
+   */
   readonly outage: OutageWatch
   private readonly deps: InputWatchDeps
   private readonly timer: ClientTimer
@@ -34,7 +37,7 @@ export class InputWatch {
   constructor(deps: InputWatchDeps) {
     this.deps = deps
     this.outage = new OutageWatch(deps)
-    // An outage must be noticed before it can make an input idle.
+    // Poll often enough to notice an outage before it makes an input look idle.
     const intervalMs = Math.min(Math.max(deps.idleMs / 4, POLL_INTERVAL_MS.min), POLL_INTERVAL_MS.max)
     this.timer = deps.world.every(intervalMs, () => void this.look()).unref()
   }

@@ -3,7 +3,6 @@ import type { Client, ConsumedRecord, Consumer } from '@millrace/client'
 export interface InputPosition {
   readonly topic: string
   readonly partition: number
-  /** The start offset. */
   readonly offset: number
 }
 
@@ -11,7 +10,7 @@ export interface InputPosition {
 export class Input {
   readonly topic: string
   readonly partition: number
-  /** After the last record that was processed. */
+  /** The offset after the last processed record. */
   offset: number
   private readonly consumer: Consumer
   private readonly batches: AsyncIterator<readonly ConsumedRecord[]>
@@ -37,15 +36,14 @@ export class Input {
     return record
   }
 
-  /** Consumes the head. */
   consume(): void {
     this.offset = (this.records[this.at++] as ConsumedRecord).offset + 1
     if (this.at === this.records.length) this.read()
   }
 
   /**
-   * The offset of the next record that can arrive, which may be after transaction markers. Call it only at the start of a timer callback:
-   * then no batch is in flight between the consumer and this input.
+   * Skips transaction markers, and returns the offset of the next record that can arrive. Call it only at the start of
+   * a timer callback, when no batch is in flight from the consumer.
    */
   skipMarkers(): number {
     const [position] = this.consumer.position

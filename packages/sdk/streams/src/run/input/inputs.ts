@@ -4,7 +4,7 @@ import { Input, type InputPosition } from './input.ts'
 import { OutageWatch, type OutageWatchDeps } from '../outage-watch.ts'
 import type { World } from '../world.ts'
 
-/** For how long a partition is assumed to be caught up. */
+/** How long a partition is assumed to stay caught up after a check. */
 const CHECKED_MS = 100
 const RETRY_MS = 5
 
@@ -13,7 +13,10 @@ export interface InputsDeps extends OutageWatchDeps {
   readonly watch: { readonly outage: Pick<OutageWatch, 'isRecent'> }
 }
 
-/** The partitions that a task reads. It interleaves them by event time, so records wait until those that the cluster has in the other topics have been fetched. */
+/**
+ * Interleaves the input partitions of a task by event time. A record therefore waits until any records available in the
+ * other partitions have been fetched.
+ */
 export class Inputs {
   private readonly world: World
   private readonly client: Client
@@ -21,12 +24,15 @@ export class Inputs {
   private readonly outages: { readonly partitions: OutageWatch; readonly cluster: Pick<OutageWatch, 'isRecent'> }
   private readonly idleMs: number
   private readonly testClock: { now(): number } | null
-  /** By input: when it was last known to be caught up with its partition. */
+  /** When each input was last known to be caught up with its partition. */
   private readonly atEnd = new Map<Input, number>()
   private readonly createdAt: number
-  /** How far the wall clock was ahead of the monotonic clock at that time. */
+  /** The wall clock minus the monotonic clock, measured at `createdAt`. */
   private readonly startedAt: number
-  /** By input without a buffered record: since when its partition has more records, which an open transaction may hold back. */
+  /**
+   * Since when each input has been waiting for records that its partition already has. An open transaction may be
+   * holding them back.
+   */
   private readonly heldSince = new Map<Input, number>()
   private isFetchingEnds = false
   private wake: (() => void) | null = null
@@ -47,8 +53,10 @@ export class Inputs {
   }
 
   /**
-   * The clock for event time. It is monotonic, or a correction of the wall clock would close windows too early. It pauses while it is unknown whether
-   * the partitions are idle, such as while no broker responds: their next records may belong to those windows.
+   * The clock that advances event time. It is monotonic, so that a wall clock correction cannot close windows early.
+   *
+   * It pauses while the task cannot tell whether its partitions are idle, as during an outage, because their next
+   * records may belong to open windows.
    */
   clock(): number {
     const now = this.world.now()
@@ -66,7 +74,9 @@ export class Inputs {
     return Math.floor(this.testClock?.now() ?? this.startedAt + this.world.now())
   }
 
-  /** The next record of each partition that has one. Empty when a record must arrive first. */
+  /**
+   * Returns the next record of each partition that has one, or an empty list if the task must first wait for a fetch.
+   */
   heads(): ConsumedRecord[] {
     if (this.failure !== null) throw this.failure.error
     const only = this.all.length === 1 ? this.all[0]?.head : undefined
@@ -144,7 +154,7 @@ export class Inputs {
       const partitions = inputs.map(({ topic, partition }) => ({ topic, partition }))
       const ends = await this.outages.partitions.observe(admin.partitionOffsets(partitions, 'latest'))
       if (ends.includes(null)) this.outages.partitions.note()
-      // An open transaction is waited for no longer than an idle input. After that, its records are ignored for now.
+      // Wait for an open transaction only as long as for an idle input, then continue without its records.
       const limit = this.world.now() - 2 * this.idleMs
       const isOverdue = (input: Input): boolean => (this.heldSince.get(input) ?? Infinity) < limit
       const stable = inputs.some(isOverdue) ? await admin.partitionOffsets(partitions, 'last-stable') : ends
@@ -167,7 +177,7 @@ export class Inputs {
     }
   }
 
-  /** A timer cannot throw, so `heads` throws its error. */
+  /** Runs a timer callback. An error has no caller to reach, so it is saved for `heads` to throw. */
   private guard(run: () => void): void {
     try {
       run()

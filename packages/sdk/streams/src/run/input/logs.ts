@@ -5,7 +5,7 @@ import { changelogTopic, type SubTopology, type Topology } from '../../graph/top
 /** A partition that a task reads or restores from, as it is now. */
 export interface Log {
   readonly topicId: string
-  /** Of the whole topic. */
+  /** The number of partitions in the topic. */
   readonly partitionCount: number
   readonly earliest: number
   /** The last stable offset. */
@@ -13,7 +13,7 @@ export interface Log {
   readonly latest: number
 }
 
-/** By topic. */
+/** The logs of a task, keyed by topic. */
 export type Logs = ReadonlyMap<string, Log>
 
 export interface TaskScope {
@@ -35,7 +35,10 @@ export function describeLogs(
   return admin.describeTopics([...new Set([...inputTopics(subTopology), ...changelogs])])
 }
 
-/** Omits inputs that lack the task's partition: those that are not joined can have different partition counts. */
+/**
+ * Reads the current state of a task's logs. Inputs that lack the task's partition are omitted, since topics that are
+ * not joined can have different partition counts.
+ */
 export async function readLogs(client: Client, task: TaskScope): Promise<Logs> {
   const { partition } = task
   const topics = (await describeLogs(client, task)).filter(({ partitions }) => partition < partitions.length)
@@ -68,8 +71,8 @@ export function checkNoTransaction({ topology, subTopology }: TaskScope, logs: L
 }
 
 /**
- * Throws if records went to another topic than the one with which the task has started. A producer follows the name
- * of a topic, so the task would otherwise run on with a changelog that lacks its state.
+ * Throws if records were written to a topic that has been recreated since the task started. Producers address topics by
+ * name, so the task would otherwise continue with a changelog that lacks its state.
  */
 export function checkSameTopics(
   client: Client,

@@ -3,9 +3,9 @@ import { isPlausible } from '../../task/event-time.ts'
 import { checkReached } from '../state/restore.ts'
 import type { World } from '../world.ts'
 
-/** For all partitions together. */
+/** The prefetch budget, shared by all partitions. */
 const PREFETCH_BYTES = 32 << 20
-/** A merged batch is applied without yielding to the event loop, and its changes are written at once. */
+/** Limits the size of a merged batch, which is applied and written without yielding to the event loop. */
 const MAX_BATCH_RECORDS = 10_000
 
 /** A partition, and the offset that a load must at least reach. */
@@ -21,8 +21,9 @@ interface Cursor {
 }
 
 /**
- * Reads partitions to their ends, each in offset order, and interleaves those of a topic by timestamp. After partitions were added, a key has its old value
- * in one partition and its new value in another, and compaction removes neither.
+ * Reads partitions to their ends, merging the partitions of a topic by timestamp. The order matters after partitions
+ * were added: a key can then have its old value in one partition and its new value in another, and compaction removes
+ * neither.
  */
 export async function* readMerged(
   { world, client }: { readonly world: World; readonly client: Client },
@@ -43,7 +44,7 @@ export async function* readMerged(
         records: [],
         at: 0,
       }))
-      // A closed consumer looks like one that has reached its end.
+      // Check the signal too, because a closed consumer looks like one that has reached its end.
       for (let open = await refill(cursors); open.length > 0 && !signal.aborted; open = await refill(open))
         yield takeOldest(open, world.wallMs())
     } finally {
@@ -74,8 +75,8 @@ async function refill(cursors: readonly Cursor[]): Promise<Cursor[]> {
 }
 
 /**
- * Takes records up to the limit, or until a cursor needs its next batch. One with an implausible timestamp comes first,
- * so that it does not delay its partition.
+ * Takes the oldest records until the batch is full or a cursor runs empty. A record with an implausible timestamp is
+ * taken first, so that it does not block its partition.
  */
 function takeOldest(cursors: readonly Cursor[], now: number): ConsumedRecord[] {
   const nextTime = ({ records, at }: Cursor): number => {

@@ -9,22 +9,31 @@ import type { Logs, TaskScope } from '../input/logs.ts'
 import { type CommitMetadata, readCommitMetadata, type ChangelogStartOffsets } from './offset-metadata.ts'
 import type { StatePosition } from '../state/state.ts'
 
-/** By store: where its changes start in the changelog. */
+/** Maps each store to the changelog offset at which its changes start. */
 export type StoreStartOffsets = Readonly<Record<string, number>>
 
-/** The store is a table that is new, or has no changelog as in earlier versions: its state is derived from its source topic. */
+/**
+ * The start offset of a table that must be loaded from its source topic, because it is new or because an earlier
+ * release kept no changelog for it.
+ */
 export const FROM_SOURCE_TOPIC = -1
 
-/** Whether the group has offsets committed by the task, only offsets set manually, only those of other tasks, or none (at first, or after they expired). */
+/**
+ * Where the group's offsets come from:
+ * - `own`: this task committed them.
+ * - `set`: they were all set manually.
+ * - `others`: only other tasks have committed.
+ * - `none`: there are no offsets yet, or they have expired.
+ */
 export type CommitOrigin = 'own' | 'set' | 'others' | 'none'
 
 /** What the last commits of a task record about its stores. */
 export interface CommittedStartOffsets {
-  /** Null if the offsets were committed by an earlier version of this library, or not at all. */
+  /** The committed start offsets, or null if there is no commit or an earlier release made it. */
   readonly startOffsets: ChangelogStartOffsets | null
-  /** The stores of steps that these commits did not have. */
+  /** The stores of steps that were added after these commits. */
   readonly added?: readonly string[]
-  /** As in `StepContext`. */
+  /** The stores that still lack rows emitted by an earlier release. See `StepContext.adopting`. */
   readonly adopting?: readonly string[]
 }
 
@@ -34,7 +43,10 @@ interface StoreFacts extends CommittedStartOffsets, TaskScope {
   readonly committed: CommitOrigin
 }
 
-/** Looks up each store separately, because the topics of a sub-topology may have been in several. `committed` has the offsets of one partition. */
+/**
+ * Reads the start offsets from one partition's committed offsets. Each store is looked up separately, because an
+ * earlier version may have spread these topics over several sub-topologies.
+ */
 export function committedStartOffsets(
   subTopology: SubTopology,
   committed: readonly NewOffset[],
@@ -58,7 +70,8 @@ export function committedStartOffsets(
           last,
           commits,
         )
-        // An earlier release has emitted rows without recording them, for all steps that its version had.
+        // If the step already existed under an earlier release, it has emitted rows without recording them, and must
+        // adopt them.
         if ((last?.version ?? 0) >= first && (last?.adopting?.includes(name) ?? true)) adopting.push(name)
       }
       const start = (last?.version ?? Infinity) < first ? undefined : last?.startOffsets?.[id]
@@ -70,7 +83,9 @@ export function committedStartOffsets(
 
 type TopicCommit = CommitMetadata & { readonly topic: string }
 
-/** The commit that has a store, or would have it if the step had existed. `commits` is sorted newest first. */
+/**
+ * Returns the commit that lists a store, or that would list it had the step existed. `commits` is sorted newest first.
+ */
 function decidingCommit(
   subTopology: SubTopology,
   { step, id }: { readonly step: string; readonly id: string },
@@ -92,8 +107,10 @@ function decidingCommit(
 }
 
 /**
- * Returns the newest commit that shares one of these stores with `commit`. The offset of a former input keeps its
- * metadata, but the record of emitted rows that it lists is stale once their tables have been committed without it.
+ * Returns the newest commit that shares one of these stores with `commit`.
+ *
+ * The offset of a former input keeps its old metadata, which can list a store of emitted rows. That store is stale if a
+ * newer commit has its tables but not the store itself.
  */
 function latestCommit(
   ids: readonly string[],
@@ -101,7 +118,7 @@ function latestCommit(
   commits: readonly TopicCommit[],
 ): TopicCommit | undefined {
   const shared = ids.filter((id) => commit?.startOffsets?.[id] !== undefined)
-  // The commit of an older version can only seem newer, because the clocks of the workers differ.
+  // Ignore commits of older versions, which can look newer only through clock skew between workers.
   const later = commits.filter(({ version = 0 }) => version >= (commit?.version ?? 0))
   return later.find(({ startOffsets = {} }) => shared.some((id) => id in startOffsets)) ?? commit
 }
@@ -126,9 +143,10 @@ function defaultStartOffset({ topology, logs, position, added = [], committed }:
   const { begins: storeStarts = {}, changelogs, topicIds } = position
   const hasLocalState = changelogs[store.name] !== undefined
   const topic = changelogTopic(topology.name, store)
-  // A release that does not know the record of emitted rows has made it stale.
+  // A store of emitted rows counts as new if the last commit came from a release that does not maintain it, because its
+  // content is stale.
   const isAdded = added.includes(store.name) || (store.owner !== undefined && committed === 'own')
-  // The topic of a new table may have been read before.
+  // Load a new table from its topic, because the group may already have read past some of its records.
   if (isAdded && store.topic !== undefined) return FROM_SOURCE_TOPIC
   // The commit was made by an earlier version of this library.
   if (committed === 'own' && !isAdded) return store.seed === undefined ? 0 : FROM_SOURCE_TOPIC
@@ -140,12 +158,15 @@ function defaultStartOffset({ topology, logs, position, added = [], committed }:
   return latest === 0 && (committed === 'set' || hasLocalState) ? FROM_SOURCE_TOPIC : 0
 }
 
-/** For the next commit. */
+/** Keys the start offsets by store ID, the form in which they are committed. */
 export function startOffsetsById(subTopology: SubTopology, storeStarts: StoreStartOffsets): ChangelogStartOffsets {
   return Object.fromEntries(Array.from(storeIds(subTopology), ([store, id]) => [id, storeStarts[store] ?? 0]))
 }
 
-/** By store: an ID that only the same store of a compatible step has. It must be short, because it is committed for each partition. */
+/**
+ * Maps each store to an ID that stays the same as long as its step is compatible. The IDs are short, because they are
+ * committed with every partition.
+ */
 function storeIds({ nodes }: SubTopology): ReadonlyMap<string, string> {
   return new Map(
     nodes.flatMap((node) =>

@@ -11,22 +11,25 @@ import type { ChannelTimes } from '../../task/event-time.ts'
  */
 export type ChangelogStartOffsets = Readonly<Record<string, number>>
 
-/** What the metadata of an offset contains besides the watermarks. Earlier versions ignore it. */
+/** The metadata of a committed offset, apart from the watermarks. Earlier releases ignore it. */
 export interface CommitMetadata {
   /** The topic ID. An offset is meaningless in a recreated topic. */
   readonly id?: string | undefined
-  /** When it was committed, in milliseconds since 1970. */
+  /** The time of the commit, in milliseconds since 1970. */
   readonly at?: number
   readonly startOffsets?: ChangelogStartOffsets | undefined
   /** Whether the table must still be compared with the topic. */
   readonly isUnchecked?: true
-  /** As in `StepContext`. It is missing in the commits of releases that do not record what they emit. */
+  /**
+   * See `StepContext.adopting`. It is missing in commits of earlier releases, which do not record the rows that they
+   * emit.
+   */
   readonly adopting?: readonly string[] | undefined
   /** The entry of the topic in `TableSchemas`. */
   readonly schema?: string | undefined
   /** The application version. */
   readonly version?: number | undefined
-  /** The offset itself, because a tool may set another one and keep the metadata. */
+  /** A copy of the committed offset, which reveals when a tool has changed the offset but kept the metadata. */
   readonly offset?: number
   /** Identifies the changelogs that the records of the topic reach. */
   readonly changelogs?: ChangelogHashes | undefined
@@ -36,29 +39,37 @@ export interface CommitMetadata {
 type StoredMetadata = Omit<CommitMetadata, 'startOffsets'> & { readonly lives?: ChangelogStartOffsets | undefined }
 
 /**
- * A hash of the names of some steps, and one of the IDs of their first changelogs. If there are further changelogs,
- * such as those of timers, hashes of their names and IDs follow. Earlier releases neither write nor read these.
+ * Hashes that identify the changelogs of some steps. `steps` covers the step names, and `ids` the topic ID of each
+ * step's first changelog.
+ *
+ * The optional hashes cover the names and IDs of further changelogs, such as those of timers. Earlier releases neither
+ * write nor read them.
  */
 export type ChangelogHashes = readonly [steps: string, ids: string, further?: string, furtherIds?: string]
 
 /** The watermarks of the sources that read a topic. */
 type SourceTimes = readonly (readonly [source: string, times: ChannelTimes])[]
 
-/** No source has these names. */
+/** Reserved entry names in the metadata, which cannot collide with the name of a source. */
 const ABOUT = '@'
 const SHORT = '@short'
 
 /** The default of `offset.metadata.max.bytes`. */
 const MAX_METADATA = 4096
 
-/** It is compressed, because it must be shorter than 4096 bytes for hundreds of tasks that write to a repartition topic. */
+/**
+ * Encodes offset metadata. It is compressed, because it must fit in 4096 bytes even when hundreds of tasks write to a
+ * repartition topic.
+ */
 export function encodeMetadata(own: SourceTimes, { startOffsets, ...others }: CommitMetadata): string {
   const details: StoredMetadata = { ...others, lives: startOffsets }
-  // Earlier versions can read only the first form, which hundreds of partitions may make too long.
+  // Use the first form that fits. Earlier releases can read only the first, but it can be too long with hundreds of
+  // partitions.
   const forms = [
     () => own,
     () => own.map(([name, all]) => [SHORT, [name, deltaEncode(all)]]),
-    // The watermark suffices to detect late records. The upstream tasks will report the rest.
+    // As a last resort, keep only the watermark, which suffices to detect late records. Upstream tasks will report
+    // their times again.
     () => own.map(([name, { '': reached }]) => [name, reached === undefined ? {} : { '': reached }]),
   ]
   let metadata = ''

@@ -4,13 +4,21 @@ import { ANY_TIME } from '../../graph/describe.ts'
 import { inputTopics, leaderless, type TaskScope } from '../input/logs.ts'
 import type { CommitRecord } from '../commit/outputs.ts'
 
-/** The copy of a committed offset whose records reach a state store. It outlasts a reset of the group's offsets. */
+/**
+ * A backup of a committed offset, kept for inputs that feed a state store. It survives a reset of the group's offsets.
+ */
 export interface ProcessedOffset extends NewOffset {
-  /** The IDs of the changelogs that the records before the offset have reached. It does not cover changelogs created since. */
+  /**
+   * The topic IDs of the changelogs that reflect the records before this offset. The offset does not apply to
+   * changelogs created later.
+   */
   readonly states: readonly string[]
 }
 
-/** A task may have to read all of this topic, so its segments are small. */
+/**
+ * The topic of the processed offsets. A task may have to read all of it, so its segments are small and are compacted
+ * early.
+ */
 export function processedTopic(application: string): NewTopic {
   const configs = { 'cleanup.policy': 'compact', 'segment.bytes': String(8 * 1024 * 1024), ...ANY_TIME }
   return { name: `${application}-topology-offsets`, partitions: 1, configs }
@@ -21,7 +29,10 @@ export function processedRecord(application: string, offset: ProcessedOffset, ti
   return { topic: processedTopic(application).name, partition: 0, key, value, timestamp }
 }
 
-/** By input. All tasks share one partition, so an open transaction of another task can hide the last commit. This then rejects with a retriable error. */
+/**
+ * Reads a task's processed offsets, keyed by input topic. All tasks share one partition, so another task's open
+ * transaction can hide the last commit. In that case it rejects with a retriable error.
+ */
 export async function readProcessed(client: Client, task: TaskScope): Promise<Map<string, ProcessedOffset>> {
   const topic = processedTopic(task.topology.name).name
   const keys = inputTopics(task.subTopology).map((input) => `${input}-${task.partition}`)

@@ -19,20 +19,20 @@ export interface Progress extends CommittedStartOffsets {
   readonly times: TaskCommit['times']
   /** The `TableSchemas` with which the stored rows were read. */
   readonly schemas?: Readonly<Record<string, string | undefined>>
-  /** The IDs of its input topics. */
+  /** The IDs of the task's input topics. */
   readonly topicIds: Readonly<Record<string, string>>
-  /** By input topic. */
+  /** The hashes of the changelogs that each input topic feeds. */
   readonly changelogs?: Readonly<Record<string, ChangelogHashes | undefined>>
   /** The application version that runs the task. */
   readonly version?: number
   readonly committed: CommitOrigin
-  /** Whether the group lacks a commit of the task for one of its inputs, or the processed offsets lack its copy. */
+  /** Whether the task's commit for some input is missing from the group's offsets or from the processed offsets. */
   readonly isCommitMissing?: boolean
   /** The time of the last commit, in milliseconds since 1970; null if an earlier version made it. */
   readonly committedAt: number | null
   /**
-   * Topics that may have lost tombstones which their tables have not seen, such as recreated topics. Each commit records this until the tables have been
-   * compared with them, because the task can stop before that.
+   * Topics that may have lost tombstones before their tables saw them, such as recreated topics. Every commit records
+   * them until the tables have been checked, in case the task stops first.
    */
   readonly unchecked: readonly string[]
 }
@@ -56,7 +56,8 @@ export function offsetsToCommit(
       adopting: progress.adopting,
       offset,
       changelogs: progress.changelogs?.[topic],
-      // Stored with each topic, because the next application version may read only one of them.
+      // The start offsets are stored with every topic, because the next application version may read only one of the
+      // topics.
       ...(startOffsets ? { at, startOffsets } : {}),
       ...(unchecked.includes(topic) ? { isUnchecked: true } : {}),
     })
@@ -83,9 +84,13 @@ export function committedState(
   }
 }
 
-/** The sources of a topic are numbered, so their names change when a new version adds or removes one. Such a source gets the lowest watermark of the topic. */
+/**
+ * Returns the committed watermarks of a topic's sources. Sources are numbered, so adding or removing one can rename the
+ * others. A renamed source starts from the topic's lowest watermark.
+ */
 function timesOfSources({ sources }: SubTopology, committed: NewOffset): (readonly [string, ChannelTimes])[] {
-  // A tool can rewind an offset and keep its metadata. With that watermark, the replayed records would be late.
+  // Discard the watermark if a tool has rewound the offset but kept its metadata. Otherwise the replayed records would
+  // be late.
   if (committed.offset < (readCommitMetadata(committed).offset ?? 0)) return []
   const all = new Map(readWatermarks(committed))
   const watermark = (times: ChannelTimes): number => times['']?.[0] ?? Number.MAX_SAFE_INTEGER

@@ -3,7 +3,7 @@
 import { restoreCount } from '@millrace/base'
 import type { TopicMetadata } from '@millrace/client'
 
-/** By topic ID: its `restoreCount`. */
+/** The `restoreCount` of each topic, keyed by topic ID. */
 export type RestoreCounts = Readonly<Record<string, number>>
 
 export function restoreCounts(topics: readonly TopicMetadata[]): RestoreCounts {

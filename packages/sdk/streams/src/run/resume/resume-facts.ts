@@ -11,7 +11,10 @@ import { ownTopics, reachedChangelogs, type ResumeFacts } from './resume.ts'
 
 type Known = TaskScope & Pick<ResumeFacts, 'since' | 'onOutOfRange' | 'committed' | 'position'>
 
-/** Reads the facts for `decideResumption`. Those that are expensive or need more ACLs are read only if the group's offsets are inconclusive. */
+/**
+ * Gathers the input for `decideResumption`. Facts that are expensive to read, or need more ACLs, are read only if the
+ * group's offsets are inconclusive.
+ */
 export async function readResumeFacts(client: Client, task: Known): Promise<ResumeFacts> {
   const lineage = new Lineage(describe(task.topology))
   const logs = await readLogs(client, task)
@@ -39,7 +42,10 @@ export async function readResumeFacts(client: Client, task: Known): Promise<Resu
   return { ...task, lineage, logs, ids, origins, processed, unapplied }
 }
 
-/** An undelete may have brought the offsets of an input back since they were read. It has ended once the log responds. */
+/**
+ * Throws a retriable error if the group has regained an input's offset, which a concurrent undelete can cause. Such an
+ * undelete has finished by the time the partition responds.
+ */
 async function checkStillMissing({ admin }: Client, task: Known, inputs: readonly string[]): Promise<void> {
   const committed = await admin.groups.offsets(task.topology.name)
   const found = committed.find(({ topic, partition }) => partition === task.partition && inputs.includes(topic))

@@ -1,11 +1,12 @@
-// Where a task resumes. Three records say how far it has come, and each can be missing:
+// Decides where a task resumes. Its progress is recorded in three places, any of which can be missing:
 //
-// 1. The offsets of the group decide. An operator can set or delete them, and they expire.
-// 2. The position of the local state stands in for missing offsets, if that state has every change of the changelogs.
-// 3. The processed offsets, a copy of each commit in a compacted topic, are the lower bound: before them a step would count records twice. They cannot
-//    decide, because workers of earlier releases commit without them.
+// 1. The group's offsets are authoritative. But an operator can set or delete them, and they expire.
+// 2. The position of the local state replaces missing offsets, if that state is caught up with the changelogs.
+// 3. The processed offsets, a copy of each commit in a compacted topic, are a lower bound: resuming earlier would count
+//    records twice. They are not authoritative, because earlier releases commit without writing them.
 //
-// A record counts only for the topic IDs that it names. Local state from before a restore of the cluster is deleted before it gets here (`restore-counts.ts`).
+// Each applies only to the topic IDs that it names. Local state that predates a cluster restore has already been
+// deleted at this point (`restore-counts.ts`).
 import { hash } from 'node:crypto'
 import { MillraceError } from '@millrace/base'
 import type { NewOffset } from '@millrace/client'
@@ -28,7 +29,7 @@ import type { ProcessedOffset } from './processed-offsets.ts'
 import { committedState, type Progress } from './progress.ts'
 import type { StatePosition } from '../state/state.ts'
 
-/** Everything that the decision depends on. */
+/** The input of `decideResumption`. */
 export interface ResumeFacts extends TaskScope {
   readonly lineage: Lineage
   readonly since: History['since']
@@ -48,18 +49,18 @@ export interface ResumeFacts extends TaskScope {
 
 export interface Resumption extends Progress {
   readonly storeStarts: StoreStartOffsets
-  /** By input: the IDs of the changelogs that its records reach. Null if no input reaches one. */
+  /** The IDs of the changelogs that each input feeds, or null if no input feeds a changelog. */
   readonly states: ReadonlyMap<string, readonly string[]> | null
 }
 
 interface Input extends Log {
   readonly topic: string
   readonly commit: NewOffset | undefined
-  /** The group has no offset, or one that an operator has set. */
+  /** Whether the group's offset is missing or was set by an operator. */
   readonly isLost: boolean
   /** The last commit whose records are in the present state. It can belong to an earlier topic with this name. */
   readonly last: ProcessedOffset | undefined
-  /** The stateful steps that its records reach. */
+  /** The stateful steps that this input feeds. */
   readonly steps: readonly NodeDescription[]
 }
 
@@ -67,7 +68,7 @@ const SET_OFFSETS =
   'Set the offsets of the group to where the application should resume, for example with admin.groups.alterOffsets.'
 const START_OVER = 'the group and all internal topics of the application: it then starts over.'
 
-/** Throws if the task would count records twice, or would lack records or state. */
+/** Decides where a task resumes. Throws if it would count records twice, or would miss records or state. */
 export function decideResumption(facts: ResumeFacts): Resumption {
   const { subTopology, partition, committed, since, ids } = facts
   const inputs = inputTopics(subTopology).flatMap((topic) => describeInput(facts, topic) ?? [])
@@ -94,7 +95,7 @@ export function decideResumption(facts: ResumeFacts): Resumption {
     topicIds: Object.fromEntries(topics.map((topic) => [topic, ids.get(topic) ?? ''])),
     changelogs: Object.fromEntries(inputs.map(({ topic }) => [topic, changelogHashes(facts, topic)])),
     states: feedsState ? new Map(inputs.map(({ topic, steps }) => [topic, changelogIds(facts, steps)])) : null,
-    // The next migration knows only the IDs of this cluster.
+    // After a migration, commit again with this cluster's topic IDs, because a later migration will know only those.
     isCommitMissing: migrated.length > 0 || inputs.some(({ isLost }) => isLost) || (feedsState && isOfEarlierRelease),
   }
 }
@@ -120,7 +121,7 @@ export function reachedChangelogs(
   return stores.map((store) => changelogTopic(topology.name, store))
 }
 
-/** The ID of this topic identifies the state of a step. */
+/** Returns a step's first changelog, whose topic ID identifies the step's state. */
 function firstChangelog({ topology }: TaskScope, { stores: [first] }: NodeDescription): string {
   return `${topology.name}-${first}-changelog`
 }
@@ -131,15 +132,20 @@ function describeInput(facts: ResumeFacts, topic: string): Input | undefined {
   const steps = facts.lineage.fedBy([topic])
   const own = steps.filter(({ name }) => facts.subTopology.steps.some((step) => step.name === name))
   const copy = facts.processed.get(topic)
-  // The copy is void once its changelogs are deleted: those of the task, or if it has none, those downstream.
+  // A processed offset no longer applies once its changelogs are deleted. Check the task's own changelogs, or the
+  // downstream ones if it has none.
   const last = (own.length > 0 ? own : steps).some((step) => hasReached(facts, copy?.states, step)) ? copy : undefined
   return log && { ...log, topic, commit, steps, last, isLost: commit === undefined || wasSetManually(commit) }
 }
 
-/** The offsets of the local state. A user who has deleted the group and all internal topics wants to start over, and gets none. */
+/**
+ * Returns the offsets of the local state. Returns none if the user has deleted the group and all internal topics in
+ * order to start over.
+ */
 function localOffsets(facts: ResumeFacts, inputs: readonly Input[]): StatePosition['offsets'] {
   const { topology, subTopology, partition, position, since, ids, unapplied } = facts
-  // Other tasks may have committed already. Only the changelog of an added step can hold the state of another step.
+  // This task may have run before even if only other tasks have commits. The exception is a task whose stateful steps
+  // were all added later, since their changelogs may hold another step's state.
   const mayHaveRun =
     facts.committed.every((one) => one.partition !== partition) ||
     Object.keys(position.changelogs).length > 0 ||
@@ -167,7 +173,8 @@ function findStart(
 ): { readonly offset: number; readonly isUnchecked: boolean } {
   const { topology, subTopology, position, ids } = facts
   const { topic, topicId, commit, isLost, last } = input
-  // Deleting a topic deletes its offsets. The local state then has its previous ID, unless that state belongs to another cluster.
+  // Deleting a topic also deletes its offsets. The old topic ID in the local state reveals this, unless that state
+  // comes from another cluster.
   const changelog = subTopology.stores[0] && changelogTopic(topology.name, subTopology.stores[0])
   const isOfCluster = changelog !== undefined && position.topicIds[changelog] === ids.get(changelog)
   const localId = commit === undefined && isOfCluster ? position.topicIds[topic] : undefined
@@ -199,14 +206,17 @@ function withinLog(facts: ResumeFacts, input: Input, wanted: number, isRecreated
   )
 }
 
-/** The commit that the group has lost. Throws if a step has counted records from the start offset on. */
+/**
+ * Recovers the commit that the group has lost. Throws if resuming at the start offset would make a step count records
+ * twice.
+ */
 function recallCommit(facts: ResumeFacts, start: Input & { readonly offset: number }): NewOffset | undefined {
   const { partition, position, since } = facts
   const { topic, topicId, offset, last } = start
   const copy = facts.processed.get(topic)
   const bounds =
     copy && !isOfDeletedTopic(facts, copy) ? [{ ...copy, version: readCommitMetadata(copy).version ?? 0 }] : []
-  // After a worker of an earlier release, the local state is ahead of the copy.
+  // The local state is a lower bound too. It is ahead of the processed offsets if an earlier release last ran the task.
   const states = Object.values(position.topicIds)
   if (position.topicIds[topic] === topicId)
     bounds.push({ topic, partition, offset: position.offsets[topic] ?? 0, states, version: 0 })
@@ -222,11 +232,14 @@ function recallCommit(facts: ResumeFacts, start: Input & { readonly offset: numb
   }
   if (bounds.some((bound) => offset < bound.offset)) checkRepartitions(facts, topic)
   if (last === undefined || (offset >= last.offset && !isOfDeletedTopic(facts, last))) return last
-  // With the stored watermark, the replayed records would be late.
+  // Drop the stored watermark, which would make the replayed records late.
   return { ...last, metadata: encodeMetadata([], readCommitMetadata(last)) }
 }
 
-/** Throws if the replayed records of a topic would be late behind a repartition topic. A new one has no watermark until this task has committed. */
+/**
+ * Throws if replayed records would be late for steps downstream of a repartition topic. A new repartition topic is
+ * safe, because it has no watermark until this task commits.
+ */
 function checkRepartitions({ topology, lineage, committed }: ResumeFacts, topic: string): void {
   const steps = topology.parts.flatMap((subTopology) => subTopology.steps)
   const timed = new Set(
@@ -251,7 +264,10 @@ function checkRepartitions({ topology, lineage, committed }: ResumeFacts, topic:
   )
 }
 
-/** Throws if a commit had the same steps with other changelogs. A worker recreates missing ones, so their state would be empty. */
+/**
+ * Throws if a step's changelog has been replaced since the commit. Workers recreate missing changelogs, so the step
+ * would otherwise resume with empty state.
+ */
 function checkChangelogs(facts: ResumeFacts, commit: NewOffset, steps: readonly NodeDescription[]): void {
   const { changelogs: before, version = 0 } = readCommitMetadata(commit)
   const present = changelogHashes(facts, commit.topic)
@@ -266,7 +282,9 @@ function checkChangelogs(facts: ResumeFacts, commit: NewOffset, steps: readonly 
     )
 }
 
-/** Throws if a recreated input has fewer partitions than the state. `checkTopics` rejects more of them. */
+/**
+ * Throws if a recreated input has fewer partitions than the state. `checkTopics` handles the case of more partitions.
+ */
 function checkPartitionCount(facts: ResumeFacts, topic: string, inputs: readonly Input[]): void {
   const tasks = Math.max(...inputs.map(({ partitionCount }) => partitionCount))
   for (const step of facts.lineage.countingFrom(topic)) {
@@ -285,7 +303,10 @@ function isMigrated(facts: ResumeFacts, { topicId, commit }: Input): boolean {
   )
 }
 
-/** Only its promotion shows that a mirror topic lacks no record. A failover leaves offsets and changelogs that end at different moments. */
+/**
+ * Throws if a migration may be incomplete. A mirror topic is known to have all records only once it is promoted. After
+ * a failover, offsets and changelogs end at different points in time.
+ */
 function checkMigration(facts: ResumeFacts, { topic, commit, isLost, last }: Input): void {
   const mirror = ownTopics(facts).find((one) => facts.origins.get(one)?.isPromoted === false)
   if (mirror !== undefined)

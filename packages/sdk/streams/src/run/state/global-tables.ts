@@ -17,11 +17,11 @@ import { sleep } from '../world.ts'
 
 /** How often the tables are compared with their topics. Only a comparison shows that they are complete. */
 const COMPARE_MS = 600_000
-/** With this suffix, the stored offsets also have the end of each partition at the last comparison. */
+/** The suffix of the stored offsets that hold each partition's end offset at the last comparison. */
 const COMPARED = ' compared'
 
 interface GlobalTablesDeps extends Omit<TaskDeps, 'global'> {
-  /** Resolves when no task processes records. They continue when the tables are `loaded`. */
+  /** Pauses all tasks until the tables are `loaded`. Resolves once no task is processing records. */
   readonly pauseTasks: () => Promise<unknown>
 }
 
@@ -92,7 +92,7 @@ export class GlobalTables {
     return this.counts.get(topic)
   }
 
-  /** For queries; null while a table is incomplete. */
+  /** The state for interactive queries, or null while a table is incomplete. */
   get loadedState(): State | null {
     return this.isLoaded ? this.state : null
   }
@@ -124,7 +124,8 @@ export class GlobalTables {
         failures = 0
       } catch (error) {
         if (signal.aborted) return
-        // For example, a schema registry does not respond, or a topic is recreated. What was read since the last write is read again.
+        // Retry transient errors, such as an unavailable schema registry or a recreated topic. Reading resumes from the
+        // last state write.
         if (!isRetriable(error) && !isReplaced(error)) throw error
         this.deps.settings.log.warn({ error }, 'cannot update the global tables')
         await sleep(this.deps.world, backoffMs(failures++), signal)
@@ -144,7 +145,7 @@ export class GlobalTables {
     for (const { assignment, end } of backlogs) {
       const name = partitionKey(assignment)
       offsets[name + COMPARED] = end
-      // A partition can end with transaction markers, which the table does not lack.
+      // Skip any transaction markers at the end of the partition, so that the table does not appear to lag.
       if (end > (offsets[name] ?? end)) offsets[name] = end
     }
     if (!signal.aborted) await this.state.write([], { offsets, completeAt: startedAt })
@@ -171,7 +172,10 @@ export class GlobalTables {
     }
   }
 
-  /** After a long outage or suspension, compaction may have removed tombstones before the next batch. */
+  /**
+   * Applies the batches. Restarts the load after a long outage or suspension, because compaction may have removed
+   * tombstones in the meantime.
+   */
   private async apply(batches: AsyncIterable<readonly ConsumedRecord[]>, comparedAt: number): Promise<void> {
     for await (const records of batches) {
       if (isTooOld(comparedAt, this.deps.world.wallMs())) return this.restarting.abort()
@@ -179,13 +183,17 @@ export class GlobalTables {
     }
   }
 
-  /** Where to resume. A table is rebuilt if its topic was recreated or restored, or has removed tombstones that the state has not seen. */
+  /**
+   * Returns the offsets to resume from. A table is rebuilt if its topic was recreated or restored, or may have lost
+   * tombstones that the state has not seen.
+   */
   private async positions(now: number): Promise<Backlog[]> {
     const { state } = this
     const { signal } = this.closing
     const { topology, client } = this.deps
     const topics = topology.globals.sources.map(({ topic }) => topic)
-    // All tables share `completeAt`, so one that this version does not read would look current after a rollback.
+    // Clear the tables that this version does not read. All tables share `completeAt`, so these would wrongly look up
+    // to date after a rollback.
     for (const topic of Object.keys(state.position.changelogs)) if (!topics.includes(topic)) await state.clear(topic)
     const found: Backlog[] = []
     for (const described of await client.admin.describeTopics(topics, { signal })) {
@@ -203,8 +211,8 @@ export class GlobalTables {
         if (offset === undefined) return true
         return offset >= (earliest[at] ?? 0) && offset <= end && (offset === end || !isTooOld(completeAt, now))
       })
-      // A table is also rebuilt for another reader schema, and after an undelete, which reuses the offsets of lost
-      // records. Both are kept with the topic IDs.
+      // A table is also rebuilt when its reader schema changes, or after an undelete, which reuses the offsets of lost
+      // records. Both are tracked as extra entries among the topic IDs.
       const ids = {
         [topic]: topicId,
         [`${topic}/schema`]: tableSchemas(topology.globals)[topic] ?? '',
@@ -218,11 +226,11 @@ export class GlobalTables {
         await this.deps.pauseTasks()
         await state.clear(topic)
         this.task.forget()
-        // The topic may have had more partitions, whose offsets must go, too.
+        // Remove all offsets of the topic, including those of partitions that no longer exist.
         const others = Object.entries(offsets).filter(([name]) => !name.startsWith(`${topic}/`))
         state.position = { ...state.position, offsets: Object.fromEntries(others) }
       }
-      // It has no changelog, so a changelog position marks that the table was cleared completely.
+      // A global table has no changelog. Its changelog position only marks that clearing the table has finished.
       await state.write([], { changelogs: { [topic]: 0 }, topicIds: ids, restores })
       for (const [at, topicPartition] of topicPartitions.entries()) {
         const offset = state.position.offsets[partitionKey(topicPartition)] ?? earliest[at] ?? 0
@@ -233,8 +241,8 @@ export class GlobalTables {
   }
 
   /**
-   * Added partitions also move keys between the old ones, and `tail` may have applied the two values of such a key in
-   * the wrong order. So the records since the last comparison are read again.
+   * Rewinds to the last comparison if partitions were added. Adding partitions also moves keys between existing
+   * partitions, so `tail` may have applied a key's old and new value in the wrong order.
    */
   private async rewindIfGrown(partitions: readonly string[]): Promise<void> {
     const { offsets } = this.state.position
@@ -248,7 +256,7 @@ export class GlobalTables {
     if (compared.length > 0) await this.state.write([], { offsets: Object.fromEntries(compared) })
   }
 
-  /** The records belong to one topic. */
+  /** Applies records, which must all belong to one topic. */
   private async add(records: readonly ConsumedRecord[]): Promise<void> {
     const lastRecords = new Map<number, ConsumedRecord>()
     for (const record of records) {
@@ -269,7 +277,9 @@ const REPLACED: ReadonlySet<number> = new Set([
   ErrorCode.OFFSET_OUT_OF_RANGE,
 ])
 
-/** The tables keep their values until the topic exists again. */
+/**
+ * Whether the error means that a topic was deleted or recreated. The tables keep their values until it exists again.
+ */
 function isReplaced(error: unknown): boolean {
   return [error, (error as Error).cause].some((one) => one instanceof KafkaError && REPLACED.has(one.code))
 }

@@ -20,13 +20,13 @@ export interface LostTombstonesDeps {
 
 const PAGE_SIZE = 5_000
 
-/** The topics with which tables must be compared: see `Progress`. */
+/** Returns the topics that may have lost tombstones which their tables have not seen. See `Progress.unchecked`. */
 export async function uncheckedTopics(deps: Omit<LostTombstonesDeps, 'partition'>): Promise<string[]> {
   const { subTopology, state, progress } = deps
   const { committed, committedAt, unchecked } = progress
   const found: string[] = []
   for (const topic of new Set(subTopology.stores.flatMap((store) => store.topic ?? []))) {
-    // The offsets of a group expire after days.
+    // Group offsets take days to expire, so expired offsets imply a long downtime.
     const isExpired = (committed === 'none' || committed === 'others') && state.position.offsets[topic] !== undefined
     const wasAway = isExpired || (committedAt !== null && isTooOld(committedAt, deps.world.wallMs()))
     if (unchecked.includes(topic) || (wasAway && (await isCompacted(deps, topic)))) found.push(topic)
@@ -35,8 +35,8 @@ export async function uncheckedTopics(deps: Omit<LostTombstonesDeps, 'partition'
 }
 
 /**
- * Finds keys that tables must delete although their topics have no tombstone: compaction removes a tombstone after a day, during which the task may not have
- * run, and a recreated topic has lost everything. Returns the missing tombstones.
+ * Yields tombstones for keys that a table has but its topic no longer does. This happens if the topic was recreated, or
+ * if the task was down for over a day and compaction removed tombstones meanwhile.
  */
 export async function* lostTombstones(deps: LostTombstonesDeps): AsyncGenerator<ConsumedRecord> {
   const { subTopology, progress } = deps
@@ -46,7 +46,9 @@ export async function* lostTombstones(deps: LostTombstonesDeps): AsyncGenerator<
   }
 }
 
-/** A topic with ordinary retention also loses values that were never deleted. */
+/**
+ * Only a compacted topic can be compared with its table, because retention also removes keys that were never deleted.
+ */
 async function isCompacted({ client }: Pick<LostTombstonesDeps, 'client'>, topic: string): Promise<boolean> {
   const configs = await client.admin.topicConfigs(topic)
   return configs.find(({ name }) => name === 'cleanup.policy')?.value === 'compact'
@@ -76,7 +78,10 @@ async function* findTombstones(
     }
 }
 
-/** The key of a record in the topic, which the state may encode differently. Undefined if it cannot be decoded: then no table has it. */
+/**
+ * Decodes the key of a topic record, since the state may use another encoding. Returns undefined for an undecodable
+ * key, which no table can contain.
+ */
 async function decodeKey(
   { topic, key: format }: SourceNode,
   bytes: Uint8Array,

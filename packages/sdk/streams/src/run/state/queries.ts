@@ -42,9 +42,9 @@ const TICK_MS = 20
  */
 export class Queries {
   private readonly deps: QueriesDeps
-  /** Shared by all queries that wait. */
+  /** The next retry tick, shared by all waiting queries. */
   private tick: Promise<void> | null = null
-  /** Once the worker has stopped: the error that stopped it, if any. */
+  /** Null until the worker stops. `cause` is the error that stopped it, if any. */
   private end: { readonly cause: Error | undefined } | null = null
 
   constructor(deps: QueriesDeps) {
@@ -76,12 +76,15 @@ export class Queries {
     return members.addressOf(task)
   }
 
-  /** The worker is stopping, so no further task will start. */
+  /** Called when the worker stops. Queries stop waiting, because no more tasks will start. */
   close(cause?: Error): void {
     this.end ??= { cause }
   }
 
-  /** The sub-topology is null for a global table. Throws if there is no such store, or if it is not queryable. */
+  /**
+   * Returns a store and its sub-topology, which is null for a global table. Throws if the store does not exist or is
+   * not queryable.
+   */
   private findStore(name: string): { readonly spec: StoreSpec; readonly subTopology: SubTopology | null } {
     const { topology } = this.deps
     const known = queryableStores(topology)
@@ -112,7 +115,7 @@ export class Queries {
     if (this.end !== null && this.end.cause === undefined) return []
     let starting: string | null = null
     for await (const _ of this.attempts()) {
-      // While it is out of its group, the worker may get any of them back.
+      // While the worker is out of its group, any of these tasks may still be assigned to it.
       const own = tasks.filter((task) => !members.isJoined || members.isOwn(task))
       starting = own.find((task) => this.stateOf(task) === null) ?? null
       if (starting === null) return own
@@ -120,7 +123,7 @@ export class Queries {
     throw this.unavailable(store, starting)
   }
 
-  /** Each page looks up the state again, because a restarted task has a new instance. */
+  /** Reads one page. The state is looked up again for each page, because a task that restarts opens a new instance. */
   private async read({ store, task, elsewhere }: ReadContext, range: KeyRange): Promise<readonly StateEntry[]> {
     const { members } = this.deps
     for await (const _ of this.attempts()) {
@@ -195,11 +198,12 @@ function movedAway(store: string, address: string): MillraceError {
   )
 }
 
-/** The source whose partitions the keys of a store follow. */
+/** Returns the source that determines how a store's keys are partitioned. */
 function findSource({ nodes }: SubTopology, store: string): SourceNode {
   let node = nodes.find((one) => storesOf(one).some(({ name }) => name === store))
   while (node !== undefined && node.kind !== 'source') {
-    // The first input of a foreign-key join has the responses, which are sent to the partitions of the second.
+    // For a foreign-key join, follow the second input. The first has the responses, which are routed to the second
+    // input's partitions.
     const input = inputsOf(node)[node.kind === 'step' && node.settings['by'] === 'foreign key' ? 1 : 0]
     node = nodes.find(({ name }) => name === input?.node)
   }

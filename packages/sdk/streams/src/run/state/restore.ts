@@ -11,7 +11,10 @@ import { leaderless, type Logs, readLogs, type TaskScope } from '../input/logs.t
 import type { State, StatePosition } from './state.ts'
 import type { World } from '../world.ts'
 
-/** State that misses a tombstone before compaction removes it would keep the entry for ever. */
+/**
+ * How long tombstones can be relied on to exist, with an hour's margin. State that misses a tombstone would keep the
+ * entry forever.
+ */
 const TOMBSTONES_KEPT_MS = DELETE_RETENTION_MS - 3_600_000
 
 /** Whether compaction may have removed tombstones that the state has not seen. */
@@ -33,7 +36,7 @@ export interface RestoreContext extends TaskScope {
   readonly client: Client
   readonly logs: Logs
   readonly state: State
-  /** By topic: the offsets up to which the task has processed tables without a changelog. */
+  /** The offset up to which the task has processed each source topic, for tables without a changelog. */
   readonly offsets: ReadonlyMap<string, number>
   readonly storeStarts: StoreStartOffsets
   /** Whether the changelogs are written in transactions, each of which ends with a marker. */
@@ -62,7 +65,8 @@ interface Missing extends Changelog {
 /** Restores the state of a task to its last commit, by replaying the changelog records that it lacks. */
 export async function restore(context: RestoreContext): Promise<void> {
   const { subTopology, state, progress } = context
-  // The stores of other versions would keep their disk space, and make every new standby seem to lag by their changes.
+  // Clear the stores that only other versions use. They would waste disk space, and their changes would make every new
+  // standby appear to lag.
   for (const store of Object.keys(state.position.changelogs))
     if (subTopology.stores.every(({ name }) => name !== store)) await state.clear(store)
   if (subTopology.stores.length === 0) return
@@ -110,14 +114,14 @@ async function prepare(context: RestoreContext, now: number): Promise<Missing[]>
   return missing
 }
 
-/** How many changes a store lacks at most; null if it must be read from the beginning. */
+/** Returns an upper bound on the changes that a store is missing, or null if it must be restored from scratch. */
 function restoreLag(
   { isTransactional }: Pick<RestoreContext, 'isTransactional'>,
   { store, topic, topicId, start, earliest, end }: Changelog,
   { changelogs, topicIds, begins: storeStarts = {} }: StatePosition,
 ): number | null {
   const from = changelogs[store.name]
-  // The state belongs to something else that had the same name.
+  // A different start offset means that the local state belongs to another store with the same name.
   if ((storeStarts[store.name] ?? (store.seed === undefined ? 0 : FROM_SOURCE_TOPIC)) !== start) return null
   if (from === undefined || from < earliest || from > end || (topicIds[topic] ?? topicId) !== topicId) return null
   const isMarker = isTransactional && start !== FROM_SOURCE_TOPIC && end - from === 1
@@ -171,7 +175,9 @@ function toChange({ name: store }: StoreSpec): ReadChange {
   }
 }
 
-/** The records of a table's source topic. Those that the task has skipped are skipped again. */
+/**
+ * Converts a record of a table's source topic to a store change. Records that the task skipped are skipped here too.
+ */
 function tableChange(
   subTopology: SubTopology,
   { name: store, topic = '', keys, value: format }: StoreSpec,
@@ -188,7 +194,7 @@ function tableChange(
       const value = row.value === null ? null : format.encode(row.value, { topic, part: 'value' })
       return [{ store, key, value, timestamp: row.timestamp }]
     } catch (error) {
-      // The record is readable once the registry of its schema responds.
+      // Do not skip the record: it will be readable once the schema registry responds.
       if (isEnvironmentError(error)) throw error
       return []
     }

@@ -19,8 +19,11 @@ export interface SeedContext extends TaskScope {
 }
 
 /**
- * Seeds the changelogs of tables that were loaded from their source topics: new tables, and those of earlier versions, which had no changelog. Until the
- * last commit records where they start there, a task that crashes resumes from the source topic.
+ * Writes tables that were loaded from their source topics to their changelogs. This applies to new tables, and to
+ * tables from earlier releases, which had no changelog.
+ *
+ * Only the final commit records the changelog start offsets, so a task that crashes earlier loads the source topic
+ * again.
  */
 export async function seedTables(context: SeedContext): Promise<StoreStartOffsets> {
   const { world, topology, subTopology, partition, state, outputs, progress, storeStarts, logs, signal } = context

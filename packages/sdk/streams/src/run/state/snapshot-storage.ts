@@ -30,7 +30,7 @@ export class DirectoryStorage implements SnapshotStorage {
     await mkdir(dirname(path), { recursive: true })
     const part = join(this.path, `.part-${randomUUID()}`)
     try {
-      // Synced before the rename, so that it is also complete after a power failure.
+      // Sync before renaming, so that the file is complete even after a power failure.
       await writeFile(part, content, { flush: true })
       await rename(part, path)
     } catch (error) {

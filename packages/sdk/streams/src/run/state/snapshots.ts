@@ -32,7 +32,7 @@ export interface SnapshotsOptions {
   readonly signal: AbortSignal
 }
 
-/** The previous snapshot is a fallback in case objects of the newest one are missing. */
+/** The number of snapshots to keep. The older one is a fallback in case objects of the newest are missing. */
 const KEPT = 2
 const CONCURRENCY = 8
 /** The backoff after a failure. */
@@ -48,7 +48,10 @@ export class Snapshots {
   uploaded: Promise<void> = Promise.resolve()
   private readonly closing = new AbortController()
   private readonly signal: AbortSignal
-  /** The SSTables of earlier snapshots, by name: LevelDB never reuses a name within a database. */
+  /**
+   * The SSTables already uploaded for earlier snapshots. Names are safe as keys, because LevelDB never reuses one
+   * within a database.
+   */
   private readonly tables = new Map<string, SnapshotFile>()
 
   constructor(options: SnapshotsOptions) {
@@ -61,11 +64,11 @@ export class Snapshots {
     return this.world.wallMs() >= this.dueAt
   }
 
-  /** Determines when the next snapshot is due: other workers may have taken some. */
+  /** Schedules the next snapshot relative to the latest stored one, which another worker may have taken. */
   async begin(): Promise<void> {
     try {
       const [last] = await this.manifests()
-      // The clock of the worker that took it may have been wrong.
+      // Cap the snapshot's time at now, in case the clock of the worker that took it was ahead.
       this.dueAt = last === undefined ? 0 : Math.min(manifestTime(last), this.world.wallMs()) + this.options.everyMs
     } catch (error) {
       this.dueAt = this.world.wallMs() + RETRY_MS
@@ -112,8 +115,8 @@ export class Snapshots {
   }
 
   /**
-   * Creates a state directory from the newest complete snapshot, if `isUsable` confirms that the rest is in the changelogs. Otherwise it does nothing: the
-   * changelogs have everything.
+   * Creates a state directory from the newest complete snapshot, if `isUsable` confirms that the changelogs still have
+   * all later changes. Otherwise it does nothing, and the state is restored from the changelogs alone.
    */
   async restore(path: string, isUsable: (position: StatePosition) => boolean): Promise<void> {
     const names = await this.manifests().catch((error: unknown) => {
@@ -146,7 +149,7 @@ export class Snapshots {
     })
     const createdAt = this.world.wallMs()
     const manifest: Manifest = { format: 1, createdAt, position, files }
-    // The name of the newest one sorts last, even if the clock was ahead when the previous one was taken.
+    // The new manifest's name must sort last, even if the clock was ahead when the previous snapshot was taken.
     const [last] = await this.manifests()
     const order = Math.max(createdAt, last === undefined ? 0 : manifestTime(last) + 1)
     const name = `${directory}/manifests/${String(order).padStart(15, '0')}-${this.world.uuid()}.json`
@@ -203,11 +206,11 @@ export class Snapshots {
     const content = await this.options.storage.get(`${this.options.directory}/files/${hash}`)
     if (content === null) throw new Error(`the object ${hash} is missing`)
     if (sha256(content) !== hash) throw new Error(`the object ${hash} is damaged`)
-    // The database trusts its SSTables, so they must also be complete after a power failure.
+    // The write is synced: LevelDB trusts its SSTables, so they must be complete even after a power failure.
     await this.world.disk.writeFile(path, content)
   }
 
-  /** The newest one first. */
+  /** Lists the names of the manifests, newest first. */
   private async manifests(): Promise<string[]> {
     const names = await this.options.storage.list(`${this.options.directory}/manifests`)
     return names.toSorted().toReversed()
@@ -222,7 +225,7 @@ export class Snapshots {
     return manifest
   }
 
-  /** Runs a few concurrently, and starts no more after the first error. */
+  /** Calls `run` for each item with limited concurrency, and starts no more calls after the first error. */
   private async each<T>(items: readonly T[], run: (item: T) => Promise<void>): Promise<void> {
     const left = items.values()
     const errors: unknown[] = []
@@ -242,7 +245,7 @@ export class Snapshots {
   }
 }
 
-/** What cannot be deleted now is deleted when a worker starts. */
+/** Deletes a temporary copy. Errors are ignored, because workers delete leftovers at startup. */
 async function deleteCopy({ disk }: World, path: string): Promise<void> {
   await disk.remove(path).catch(() => undefined)
 }

@@ -33,7 +33,7 @@ export class Standby {
     this.ended = this.run()
   }
 
-  /** Never rejects. */
+  /** Stops the standby. Never rejects. */
   stop(): Promise<void> {
     this.ending.abort()
     return this.ended
@@ -72,7 +72,7 @@ export class Standby {
         position: state.position,
         ...committedState(subTopology, partition, committed),
       }),
-      // A table must not be ahead of the task that may resume here.
+      // Stop at the committed offsets, so that a table is not ahead of its task if the task moves here.
       offsets: new Map(
         committed.filter((one) => one.partition === partition).map(({ topic, offset }) => [topic, offset]),
       ),

@@ -2,7 +2,7 @@ import { join } from 'node:path'
 import type { ClientTimer } from '@millrace/client/internal'
 import { SUFFIX_SEPARATOR, State, type StateDeps } from './state.ts'
 
-/** A worker that returns soon gets its tasks back, and reuses their state. */
+/** How long unused state is kept, so that a worker that regains a task soon can reuse it. */
 const UNUSED_MS = 10 * 60_000
 const POLL_INTERVAL_MS = 60_000
 const LEFTOVER_MS = 24 * 3_600_000
@@ -46,7 +46,7 @@ export class StateCleaner {
     return copies
   }
 
-  /** By task: how many changes its state has applied. */
+  /** How many changes the unused state of each task has applied. */
   get changes(): Readonly<Record<string, number>> {
     return Object.fromEntries(Array.from(this.unused, ([task, { changes }]) => [task, changes]))
   }
@@ -78,8 +78,8 @@ export class StateCleaner {
 }
 
 /**
- * Global table state that no worker uses any more, or the remains of an interrupted snapshot, download or deletion. The mtime of a directory does not change
- * while a database writes into it, so a database is deleted only if no process has it open.
+ * Deletes unused global table state, or what an interrupted snapshot, download or deletion left behind. Database writes
+ * do not update a directory's mtime, so a database is deleted only if no process has it open.
  */
 async function deleteLeftover(deps: StateDeps, path: string): Promise<void> {
   const { world } = deps
@@ -89,7 +89,7 @@ async function deleteLeftover(deps: StateDeps, path: string): Promise<void> {
   else await world.disk.remove(path)
 }
 
-/** Only state that no other worker has open, or has written since. */
+/** Deletes a state directory, unless another worker has it open or has updated it within `unusedMs`. */
 async function deleteUnused(deps: StateDeps, path: string, unusedMs: number): Promise<void> {
   const { world } = deps
   const state = await State.find(deps, path)
@@ -97,11 +97,12 @@ async function deleteUnused(deps: StateDeps, path: string, unusedMs: number): Pr
   const isUsed = world.wallMs() - state.position.completeAt < unusedMs
   const away = `${path}${SUFFIX_SEPARATOR}deleted-${world.uuid()}`
   try {
-    // Done under the lock. A worker that opens the directory from now on starts with new state.
+    // Rename while holding the database lock. A worker that opens the path afterwards starts with new state.
     if (!isUsed) await world.disk.rename(path, away)
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'EPERM') throw error
-    // Windows cannot rename a directory with open files, so this also fails if a worker opens the state in between.
+    // Windows cannot rename a directory with open files, so close the state first. If another worker opens it in
+    // between, the rename fails safely.
     await state.close()
     await world.disk.rename(path, away)
   } finally {

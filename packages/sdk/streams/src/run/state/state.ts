@@ -7,13 +7,19 @@ import { countWrites, linkWrite } from './write-chain.ts'
 
 /** The position of a task's state. It is written in the same batch as the data. */
 export interface StatePosition {
-  /** By topic: the offset after the last record that the state contains. Empty while it has later changelog records. */
+  /**
+   * For each input topic, the offset after the last record that the state reflects. It is empty once newer changelog
+   * records have been applied.
+   */
   readonly offsets: Readonly<Record<string, number>>
-  /** By store: the offset in its changelog after the last change that the state contains. */
+  /** For each store, the changelog offset after the last change that the state contains. */
   readonly changelogs: Readonly<Record<string, number>>
-  /** The IDs of these topics. Offsets are meaningless in a recreated topic. */
+  /** The IDs of the input and changelog topics, because offsets are meaningless in a recreated topic. */
   readonly topicIds: Readonly<Record<string, string>>
-  /** `StoreStartOffsets`, under their stored name. Missing where that is the beginning, and in states of earlier versions. */
+  /**
+   * The stored `StoreStartOffsets`. They are omitted for stores that start at the beginning of their changelog, and by
+   * earlier releases.
+   */
   readonly begins?: Readonly<Record<string, number>>
   /** The restore counts when the state was last opened. Missing in states of earlier versions. */
   readonly restores?: RestoreCounts
@@ -24,14 +30,17 @@ export interface StatePosition {
 type PositionChange = Partial<Omit<StatePosition, 'offsets'> & { readonly offsets: StatePosition['offsets'] | null }>
 
 const NOTHING: StatePosition = { offsets: {}, changelogs: {}, topicIds: {}, completeAt: 0 }
-/** No store has an empty name. */
+/** The database key of the position. It cannot collide with an entry, because no store has an empty name. */
 const POSITION = Buffer.from('\0position')
 const TIMESTAMP_BYTES = 8
 const PAGE_SIZE = 2_000
 const REOPEN_TRIES = 50
 const REOPEN_MS = 20
 
-/** Marks directories that do not belong to a task. Tasks are named after topics, whose names cannot contain it. */
+/**
+ * The character that marks directories other than task state. Task directories are named after topics, which cannot
+ * contain it.
+ */
 export const SUFFIX_SEPARATOR = '@'
 
 export interface StateDeps {
@@ -47,8 +56,10 @@ export interface StateEntry extends StoredValue {
 export type FillDirectory = (path: string) => Promise<void>
 
 /**
- * The state of a task in its own directory: a LevelDB database, which only one process can open. A key is the name of the store, a zero byte and the key
- * of the changelog; a value is the timestamp as a 64-bit float and the value of the changelog.
+ * The state of a task: a LevelDB database in its own directory, which only one process can open.
+ *
+ * A database key is the store name, a zero byte and the changelog key. A database value is the timestamp (float64)
+ * followed by the changelog value.
  */
 export class State implements AsyncDisposable {
   readonly path: string
@@ -58,7 +69,7 @@ export class State implements AsyncDisposable {
   private writes: number
   private readonly prefixes = new Map<string, Buffer>()
   private isDamaged = false
-  /** While the database is closed for a checkpoint. */
+  /** Set while the database is closed for a checkpoint. */
   private pause: Promise<void> | null = null
   private readonly queries = new Set<Promise<unknown>>()
 
@@ -82,8 +93,8 @@ export class State implements AsyncDisposable {
   }
 
   /**
-   * Opens existing state, and resolves with null if there is none. Damaged state is deleted, because the changelogs
-   * have it all. It rejects with DIRECTORY_LOCKED while another worker has the state open.
+   * Opens existing state, or resolves with null if there is none. Damaged state is deleted, because it can be restored
+   * from the changelogs. Rejects with DIRECTORY_LOCKED while another worker has the state open.
    */
   static async find(deps: StateDeps, path: string): Promise<State | null> {
     return deps.world.disk.hasDatabase(path) ? State.read(deps, path) : null
@@ -113,7 +124,7 @@ export class State implements AsyncDisposable {
     return Object.values(this.position.changelogs).reduce((sum, offset) => sum + offset, 0)
   }
 
-  /** Synchronous, because an awaited read for each record is ten times slower. */
+  /** Reads a key synchronously, because awaiting a read for each record is ten times slower. */
   get(store: string, key: Uint8Array): StoredValue | undefined {
     try {
       const found = this.database.get(this.encodeKey(store, key))
@@ -166,7 +177,7 @@ export class State implements AsyncDisposable {
     )
   }
 
-  /** Writes the changes and the new position atomically, one call at a time. With `null`, the offsets are cleared. */
+  /** Writes the changes and the new position atomically. Calls must not overlap. `offsets: null` clears the offsets. */
   async write(changes: readonly StoreChange[], position: PositionChange): Promise<void> {
     const { offsets, changelogs, topicIds, begins } = this.position
     const next = {
@@ -239,7 +250,7 @@ export class State implements AsyncDisposable {
     }
   }
 
-  /** A worker that has just started may be inspecting the directory at this moment. */
+  /** Reopens the database with retries, because a starting worker may briefly lock the directory to inspect it. */
   private async reopen(): Promise<void> {
     for (let tries = 1; ; tries++)
       try {
@@ -263,7 +274,7 @@ export class State implements AsyncDisposable {
     return result.finally(() => this.queries.delete(result))
   }
 
-  /** An error that shows damage is retriable, because the state is deleted when it is closed. */
+  /** Wraps a database error. Corruption is retriable, because damaged state is deleted on close and then restored. */
   private failure(what: string, error: unknown): MillraceError {
     this.isDamaged ||= errorCode(error) === 'LEVEL_CORRUPTION'
     return stateError(this.path, what, error, this.isDamaged)

@@ -12,7 +12,6 @@ export interface TaskStateDeps extends TaskScope {
   readonly world: World
   readonly client: Client
   readonly settings: RunSettings
-  /** The name of the task. */
   readonly id: string
   readonly signal: AbortSignal
 }
@@ -54,7 +53,7 @@ export async function openTaskState(deps: TaskStateDeps): Promise<TaskState> {
     await state.discard()
     state = await open()
   }
-  // They reach the disk with the first change.
+  // The restore counts are persisted with the next write.
   state.position = { ...state.position, restores }
   return {
     state,

@@ -8,9 +8,9 @@ export interface StoreRange<K> {
   readonly from?: K
   /** The last key to return, in the byte order of the encoded keys. Default: no limit. */
   readonly to?: K
-  /** Only for windows: those that start at this time or later. */
+  /** The earliest window start to return. Applies only to windowed stores. */
   readonly since?: Date | number
-  /** Only for windows: those that start at this time or earlier. */
+  /** The latest window start to return. Applies only to windowed stores. */
   readonly until?: Date | number
 }
 
@@ -24,7 +24,6 @@ export interface StoredEntry<K, V> {
 /** Reads entries of one partition of a store. Rejects if another worker owns it. */
 export type ReadPage = (range: KeyRange) => Promise<readonly StateEntry[]>
 
-/** The partitions of a store. */
 export interface StorePartitions {
   of(key: unknown): Promise<ReadPage>
   /** The partitions that this worker owns. */
@@ -33,7 +32,7 @@ export interface StorePartitions {
 
 const PAGE = 500
 const START_BYTES = 8
-/** After the start of any window, which is a positive 64-bit integer. */
+/** A key suffix that sorts after every window start (a positive 64-bit integer). */
 const LAST_START = Buffer.alloc(START_BYTES, 0xff)
 
 /** The committed state of a step on this worker, for interactive queries. They wait for starting tasks, and reject with a retriable error after `queryTimeout`. */
@@ -48,8 +47,8 @@ export class WorkerStore<K, V> {
   }
 
   /**
-   * The value of a key. For windows, that of the window that starts at `start`, or else of the latest one. Rejects if another worker owns the key, which
-   * `worker.locate` finds.
+   * Returns the value of a key. In a windowed store, `start` selects the window, by default the latest. Rejects if
+   * another worker owns the key; use `worker.locate` to find that worker.
    */
   async get(key: K, start?: Date | number): Promise<V | undefined> {
     const read = await this.partitions.of(key)
@@ -91,7 +90,10 @@ export class WorkerStore<K, V> {
     }
   }
 
-  /** Null for an entry outside of the range: keys of different lengths are interleaved with the starts of their windows. */
+  /**
+   * Decodes a key, or returns null if it is outside the range. A byte range can include such entries, because window
+   * starts are appended to keys of varying length.
+   */
   private decodeKey(
     bytes: Uint8Array,
     { from, to, since, until }: StoreRange<K>,

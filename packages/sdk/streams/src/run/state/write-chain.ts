@@ -1,12 +1,12 @@
-// The state is written without fsync. After a power failure, LevelDB skips the pages of its log that did not reach the
-// disk and applies the later ones, so the stored position could cover changes that are missing.
+// Detects lost writes. The state is written without fsync. After a power failure, LevelDB skips the log pages that did
+// not reach the disk but applies later ones, so the stored position could cover missing changes.
 //
-// To reveal such a gap, each write adds an entry with its number and deletes the entry of the write before it. The
-// first write also adds the entry 0, which stays. A gap therefore leaves a third entry behind, or takes the entry 0
-// with it. Earlier releases ignore these entries.
+// To reveal such a gap, each write adds a numbered entry and deletes the previous write's entry. The first write also
+// adds a permanent entry 0. After a gap, there is either a third entry or no entry 0. Earlier releases ignore these
+// entries.
 import type { Database, DatabaseChange } from '../world.ts'
 
-/** No store has an empty name. */
+/** This prefix cannot collide with the keys of a store, because no store has an empty name. */
 const PREFIX = '\0write '
 
 /** Returns the changes that link a write to the one before it. Writes are numbered from 1. */

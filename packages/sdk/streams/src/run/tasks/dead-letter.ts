@@ -20,8 +20,9 @@ export interface DeadLetterTopic {
 const MESSAGE_LENGTHS = [2000, 200, 0]
 
 /**
- * The record for a dead letter topic: what could not be processed, with the step and the error in its headers. It is adjusted until the topic accepts it,
- * which `isChanged` indicates. Throws `MillraceError` CONFIG_INVALID if not even the position of the record fits.
+ * Builds the dead letter for a failed record, with the step and the error in its headers. If the record has to be
+ * adjusted to fit the topic's limits, `isChanged` is true. Throws `MillraceError` CONFIG_INVALID if not even the
+ * record's position fits.
  */
 export function deadLetter(
   error: StepError,
@@ -34,7 +35,7 @@ export function deadLetter(
   const position = input === null ? {} : { topic: input.topic, partition: input.partition, offset: input.offset }
   const details = (text: string): RecordHeader[] =>
     buildHeaders({ step, error: text, ...position, ...(hasTime ? {} : { timestamp: time }) })
-  // Compaction keeps one record of each key.
+  // A compacted topic needs a key. Derive it from the position, so that dead letters do not replace each other.
   const ownKey = limits.isCompacted
     ? Buffer.from(Object.values(input === null ? [step, time] : position).join('-'))
     : null
@@ -61,7 +62,7 @@ export function deadLetter(
   })
 }
 
-/** The output of a window or a timer was never read from a topic. */
+/** Builds the content of a dead letter for a window or timer, which has no input record to copy. */
 function buildContent({ record }: StepError, now: number): RecordContent {
   const { key = null, value = null, headers = [], timestamp = now } = record ?? {}
   return { key: typeof key === 'string' ? Buffer.from(key) : asJson(key), value: asJson(value), headers, timestamp }
@@ -71,7 +72,7 @@ function asJson(value: unknown): Uint8Array | null {
   try {
     return value === null ? null : extendedJson.encode(value)
   } catch {
-    // This may be why it has failed.
+    // The value cannot be encoded, which may be why the record failed in the first place.
     return null
   }
 }

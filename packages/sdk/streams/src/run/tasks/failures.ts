@@ -22,14 +22,17 @@ export class Failures {
   private readonly deps: FailureDeps
   /** Whether a record was dropped or changed since the last commit because of the limits of a topic. */
   private dependsOnLimits = false
-  /** A record can fail several times, as after `flatMap`. With a dead letter for each error, it would be sent back as many times. */
+  /**
+   * The input records that already have a dead letter. A record can fail several times, for example after `flatMap`,
+   * and duplicate dead letters would each be sent back.
+   */
   private readonly deadLettered = new WeakSet<ConsumedRecord>()
 
   constructor(deps: FailureDeps) {
     this.deps = deps
   }
 
-  /** Throws if the task has to stop. */
+  /** Applies `onError` to an error, and throws if the task has to stop. */
   handle(error: StepError): void {
     const { settings, subTopology, written, send } = this.deps
     const { onError, log } = settings
@@ -37,7 +40,7 @@ export class Failures {
     // It is not the record's fault if the state cannot be read, or if the registry with the schema of a result does not respond.
     if (cause instanceof MillraceError && cause.code === 'IO_FAILED') throw cause
     if (isRetriable(cause) && subTopology.sinks.some(({ name }) => name === step)) throw cause
-    // Nor if a permission is missing or a login is rejected, in whichever step.
+    // A missing permission or a rejected login is not the record's fault either, in any step.
     if (isAccessError(cause)) throw cause
     if (onError === 'fail') throw error
     log.warn({ error }, onError === 'skip' ? 'record skipped' : 'record sent to the dead letter topic')
@@ -54,7 +57,10 @@ export class Failures {
     if (input !== null) this.deadLettered.add(input)
   }
 
-  /** Called before a commit. If a limit was raised in the meantime, this rejects and the records are reprocessed, so that none is lost. */
+  /**
+   * Before a commit, rechecks the topic limits that made records fail. If one has been raised, this rejects, so that
+   * the records are reprocessed instead of lost.
+   */
   async confirm(): Promise<void> {
     if (!this.dependsOnLimits) return
     this.dependsOnLimits = false

@@ -40,14 +40,14 @@ export interface LoopDeps extends TaskDeps, Pick<InputsDeps, 'watch'> {
   readonly outputs: Pick<Outputs, 'commit'>
   readonly progress: Progress
   readonly gracePeriods: GracePeriodHistory
-  /** Default: the topics accept everything. */
+  /** The limits of the topics that the task writes to. Default: no limits. */
   readonly written?: WrittenTopics
   readonly sizes?: Pick<TaskOptions, 'cacheBytes' | 'pageSize'>
   /** Takes a snapshot of the state if one is due. */
   readonly saveState: () => Promise<void>
   /** Aborted when the task has to stop. */
   readonly ending: AbortSignal
-  /** Aborted when it has to stop without a commit. */
+  /** Aborted when the task has to stop without a commit. */
   readonly dropped: AbortSignal
 }
 
@@ -92,10 +92,16 @@ export class TaskLoop implements Disposable {
   private committed: string
   private progress: Progress
   private hasProcessed = false
-  /** No timer fires while a commit waits for asynchronous steps, or there might always be another row in them. */
+  /**
+   * True while a commit waits for asynchronous steps. Timers do not fire meanwhile, or they could keep feeding those
+   * steps forever.
+   */
   private isSettling = false
   private committedAt: number
-  /** The first commit also purges, so that a worker that restarts often leaves nothing behind. */
+  /**
+   * Starts at -Infinity so that the first commit purges repartition topics. A worker that restarts often would
+   * otherwise never purge.
+   */
   private purgedAt = -Infinity
 
   private constructor(deps: LoopDeps, sampleKeys: ReadonlyMap<string, unknown>) {
@@ -122,7 +128,8 @@ export class TaskLoop implements Disposable {
       idleMs,
       commitMs: settings.commitMs,
       ...(deps.sizes ?? { cacheBytes: CACHE_BYTES }),
-      // A repartition topic can have fewer partitions than another input. A task that has none of them gets no markers, and must not wait for any.
+      // Include only the topics that this task reads. A repartition topic may have fewer partitions than another input,
+      // and a task without one must not wait for its markers.
       writers: Object.fromEntries(progress.offsets.map(({ topic }) => [topic, writers[topic] ?? []])),
       gracePeriods: deps.gracePeriods,
       checksState: written.checksState,
@@ -145,8 +152,8 @@ export class TaskLoop implements Disposable {
   }
 
   /**
-   * Processes the records that are missing in the unchecked inputs. Returns whether all were processed: the next commit then marks the inputs as checked. If
-   * the task has to stop first, they are checked again where it starts next.
+   * Processes the tombstones that the unchecked inputs have lost. Returns true if all were processed, and the next
+   * commit then marks the inputs as checked. If the task stops first, its next owner repeats the check.
    */
   async add(records: AsyncIterable<ConsumedRecord>): Promise<boolean> {
     for await (const record of records) {
@@ -160,7 +167,7 @@ export class TaskLoop implements Disposable {
     return true
   }
 
-  /** Finishes with a commit, unless the task was lost. */
+  /** Processes records until the task has to stop. Ends with a commit, unless the worker has lost the task. */
   async run(): Promise<void> {
     const { inputs } = this
     const { ending, dropped } = this.deps
@@ -201,7 +208,8 @@ export class TaskLoop implements Disposable {
     await task.jobs.loaded()
     const schemas = tableSchemas(deps.subTopology)
     const { adopting = [], schemas: stored = {} } = this.progress
-    // An earlier release has emitted the rows as they are stored, so they must be recorded before they change.
+    // Finish recording the rows that an earlier release emitted, before a new reader schema changes their stored
+    // values.
     if (adopting.length > 0 && Object.keys(schemas).some((topic) => schemas[topic] !== stored[topic]))
       await this.runJobsUntil(() => task.jobs.isFinished)
     if (deps.ending.aborted) return
@@ -218,7 +226,7 @@ export class TaskLoop implements Disposable {
     await this.commit()
   }
 
-  /** Takes no records meanwhile. It also resolves when the task has to stop. */
+  /** Runs jobs, without taking records, until `isDone` returns true or the task has to stop. */
   private async runJobsUntil(isDone: () => boolean): Promise<void> {
     for (this.advance(); !isDone() && !this.deps.ending.aborted; this.advance()) {
       if (this.isDue) await this.commit()
@@ -226,14 +234,14 @@ export class TaskLoop implements Disposable {
     }
   }
 
-  /** Gives a turn to jobs and timers. */
+  /** Lets jobs and due timers run. */
   private advance(): void {
     const { inputs } = this
     this.turn.begin()
     this.task.advance(inputs.clock(), inputs.unread, this.wallClock)
   }
 
-  /** Yields to the event loop. A task that has nothing to do sleeps until it has, but for `ms` at most. */
+  /** Yields to the event loop. An idle task sleeps until it has work, for at most `ms`. */
   private pause({ isBusy, ms }: { readonly isBusy: boolean; readonly ms: number }): Promise<void> {
     const { hasDue, jobs, pending } = this.task
     if (pending.hasResults) return nextTurn(this.deps.world)
@@ -255,7 +263,10 @@ export class TaskLoop implements Disposable {
     )
   }
 
-  /** With nothing to write, commits are rare: they only check whether the watermark has advanced. */
+  /**
+   * The current commit interval. It is longer when there is nothing to write, because a commit then only checks whether
+   * the watermark has advanced.
+   */
   private get commitMs(): number {
     const { records, task, hasProcessed } = this
     const hasWork = hasProcessed || records.length > 0 || task.pending.count > 0
@@ -267,10 +278,10 @@ export class TaskLoop implements Disposable {
     return Math.max(MIN_PAUSE_MS, Math.min(untilCommit, this.task.wakeAt() - this.inputs.clock()))
   }
 
-  /** Returns whether there may be more records at once. */
+  /** Processes records for one turn. Returns whether more may be available immediately. */
   private async process(): Promise<boolean> {
     const { client, topology } = this.deps
-    // Timers that have used up the turn must not starve the records.
+    // Start a new turn, so that timers that used up the last one cannot starve the records.
     this.turn.begin()
     do {
       if (this.task.hasDue || this.task.pending.isFull) return true
@@ -329,7 +340,7 @@ export class TaskLoop implements Disposable {
     task.written()
     this.written.committed()
     this.committed = position
-    // On a busy cluster a commit takes long. Then there is still time for records until the next one.
+    // Measure the interval from the end of the commit, so that slow commits still leave time to process records.
     this.committedAt = this.deps.world.now()
     this.counts.commits++
     this.purge(offsets)
@@ -349,7 +360,7 @@ export class TaskLoop implements Disposable {
       const isBusy = !this.isSettling && (await this.process())
       await this.pause({ isBusy, ms: CLOCK_MS })
     }
-    // The wait may have consumed the notice of a record.
+    // Signal the inputs again, because the wait may have consumed the wake-up for a new record.
     if (hasWaited) this.inputs.changed()
     await pending.settled()
   }

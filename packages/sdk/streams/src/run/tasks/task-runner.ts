@@ -23,10 +23,10 @@ import { sleep } from '../world.ts'
 
 /** A task of this worker. */
 export interface TaskStatus {
-  /** The first topic that it reads, and the partition: `orders-3`. */
+  /** The task's first input topic and its partition, such as `orders-3`. */
   readonly id: string
   readonly state: 'starting' | 'restoring' | 'running'
-  /** How many changelog records are left to restore before it runs. */
+  /** How many changelog records must still be restored before the task can run. */
   readonly recordsToRestore: number
   /** The error that made the task restart, until it is running again. */
   readonly error: Error | null
@@ -44,10 +44,10 @@ export interface RunnerDeps extends TaskDeps, Versions, TaskScope {
 }
 
 const PAUSE_MS = { first: 100, max: 5_000 }
-/** A restore of the cluster takes longer, so a check of this age is good enough for a commit. */
+/** The maximum age of the check for a cluster restore when a task commits. A restore takes longer than this. */
 const CHECKED_MS = 1_000
 
-/** The backoff before the next attempt, by the number of failures before the last one. */
+/** Returns the delay before the next attempt. `failures` does not count the latest failure. */
 export function backoffMs(failures: number): number {
   return exponentialBackoff(PAUSE_MS, failures)
 }
@@ -56,7 +56,7 @@ export function backoffMs(failures: number): number {
 export class TaskRunner {
   status: TaskStatus
   readonly subTopology: SubTopology
-  /** While the task runs. */
+  /** The task's state and loop, or null while it is not running. */
   running: { readonly state: State; readonly loop: TaskLoop } | null = null
   /** How many changes the state has applied. */
   private lastChanges = 0
@@ -121,7 +121,8 @@ export class TaskRunner {
           return log[denial === null ? 'info' : 'warn']({ task: id, error }, 'task stopped without a commit')
         if (await this.isFatal(error)) return this.deps.failed(error)
         log.warn({ task: id, error }, 'restarting task')
-        // A task that the registry denies reaches the state `running` in each attempt.
+        // Do not reset the backoff after an access denial: a task that the schema registry denies reaches `running` on
+        // every attempt.
         if (this.status.state === 'running' && denial === null) failures = 0
         this.status = { id, state: 'starting', recordsToRestore: 0, error }
         await sleep(this.deps.world, backoffMs(failures), signal)
@@ -130,7 +131,8 @@ export class TaskRunner {
 
   private async isFatal(error: Error): Promise<boolean> {
     if ((await this.written.learnFrom(error)) || isTransient(error)) return false
-    // A restored cluster may know neither the producer nor the topics of the task.
+    // Check for a cluster restore before giving up, because a restored cluster may not know the task's producer or
+    // topics.
     await this.deps.watch.look()
     return !this.dropping.signal.aborted && !this.deps.watch.isClusterEmpty
   }
@@ -152,7 +154,7 @@ export class TaskRunner {
         ? new ExactlyOnce(client, topology.name, id, batching)
         : new AtLeastOnce({ ...this.deps, dropped: this.dropping.signal }, batching)
     try {
-      // Fence first, so that no other worker changes what is read next.
+      // Fence the previous owner first, so that it cannot change the offsets and changelogs that are read next.
       await outputs.begin()
       await using opened = await openTaskState({ ...this.deps, id, signal: this.ending.signal })
       this.state = opened.state
@@ -166,7 +168,10 @@ export class TaskRunner {
     }
   }
 
-  /** Adds the processed offsets to each commit, after its changes. What was computed before a restore of the cluster is not committed after it. */
+  /**
+   * Wraps `outputs` so that each commit writes the processed offsets after its changes. Also prevents results computed
+   * before a cluster restore from being committed after it.
+   */
   private withProcessedOffsets(outputs: Outputs, { states, topicIds }: Resumption): Pick<Outputs, 'commit'> {
     const { world, client, topology, watch } = this.deps
     const check: Commit['check'] = (sent) => checkSameTopics(client, topicIds, sent)
@@ -217,8 +222,11 @@ export class TaskRunner {
     })
     const storeStarts = await seedTables({ ...restoreContext, outputs, progress: found, signal })
     const progress = { ...found, startOffsets: startOffsetsById(subTopology, storeStarts) }
-    // Without transactions, the first changes can be written without offsets. That must not look like a group whose offsets have expired.
-    // And if they have expired, the next owner of the task must not depend on this disk. Nor must the next version, which may read only a new input.
+    // Commit missing offsets right away, in two cases:
+    // - Without transactions, a crash could leave changes but no offsets, which would look as if the offsets had
+    //   expired.
+    // - If the offsets have expired, only this disk has them. Neither the task's next owner nor the next version, which
+    //   may read only a new input, can rely on it.
     const mustCommit = (!isTransactional && found.states !== null) || found.offsets.some(({ offset }) => offset > 0)
     if (mustCommit && found.isCommitMissing === true)
       await outputs.commit({
@@ -230,7 +238,7 @@ export class TaskRunner {
     const hasAll = (): Promise<boolean> => isComplete({ ...restoreContext, storeStarts })
     const saveState = async (): Promise<void> => {
       if (snapshots?.isDue === true && !signal.aborted) await snapshots.take(state, hasAll)
-      // A producer keeps the batch size with which it was created.
+      // Restart the task to use a larger batch size, which is fixed when a producer is created.
       if (this.written.maxBatchBytes > batchBytes) this.restarting.abort()
     }
     const ending = AbortSignal.any([signal, this.restarting.signal])
@@ -249,7 +257,7 @@ export class TaskRunner {
     this.status = { id: this.status.id, state: 'running', recordsToRestore: 0, error: null }
     this.running = { state, loop }
     const isChecked = await loop.add(lostTombstones({ ...task, progress }))
-    // Up to here, a recreated topic must be detected again after a crash.
+    // Store the new topic IDs only now, so that after an earlier crash a recreated topic is detected again.
     if (isChecked) await state.write([], { topicIds: found.topicIds, offsets: Object.fromEntries(offsets) })
     await loop.run()
   }
@@ -264,12 +272,15 @@ const TRANSIENT_ERRORS: ReadonlySet<number> = new Set([
   ErrorCode.REBALANCE_IN_PROGRESS,
   ErrorCode.GROUP_ID_NOT_FOUND,
   ErrorCode.OFFSET_OUT_OF_RANGE,
-  // The worker has found all topics at its start, so this one was deleted and may be undeleted.
+  // All topics existed when the worker started, so an unknown topic has been deleted and may still be undeleted.
   ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
   ErrorCode.UNKNOWN_TOPIC_ID,
 ])
 
-/** The error of the other records of an aborted transaction, for example because one was not acknowledged in time. */
+/**
+ * Follow-on errors that the remaining records receive once their transaction is aborted, for example after one record
+ * timed out.
+ */
 const AFTER_THE_END: ReadonlySet<number> = new Set([
   ErrorCode.TRANSACTION_ABORTABLE,
   ErrorCode.INVALID_TXN_STATE,

@@ -2,13 +2,13 @@ import type { World } from '../world.ts'
 
 const MAX_STEPS = 500
 const MAX_MS = 50
-/** Steps that take less than this are so quick that reading the clock for each of them would show. */
+/** For steps faster than this, reading the clock after each one would be a measurable overhead. */
 const QUICK_MS = 0.02
 const QUICK_STEPS = 8
 
 /**
- * Limits the records, timers and steps of jobs that a task handles before it yields to sockets and other tasks.
- * Otherwise the worker's session would time out.
+ * Limits how much work (records, timers, job steps) a task does before it yields to the event loop. Without a limit,
+ * the worker's group session would time out.
  */
 export class Turn {
   private readonly world: Pick<World, 'now'>
@@ -29,7 +29,7 @@ export class Turn {
     this.stride = 1
   }
 
-  /** Counts a step, and returns whether another one fits. */
+  /** Counts a step, and returns whether the turn has room for another. */
   step(): boolean {
     if (--this.stepsLeft > 0 && this.stepsLeft % this.stride === 0) {
       const now = this.world.now()

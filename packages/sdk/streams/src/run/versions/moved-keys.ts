@@ -7,9 +7,10 @@ import { unsortedTopics } from '../../task/sorted-keys.ts'
 import { findTopics } from '../topics.ts'
 
 /**
- * Finds the steps whose object keys would leave the partitions that have their state. Such keys are partitioned with
- * sorted fields, unless they are joined with an input topic. A format does not tell whether its keys are objects, so
- * this looks at the first keys of each changelog.
+ * Finds the steps whose object keys would move away from the partitions that hold their state. Object keys are
+ * partitioned with their fields sorted, unless they are joined with an input topic.
+ *
+ * A format does not reveal whether its keys are objects, so this samples the first keys of each changelog.
  */
 export async function findMovedKeys(
   client: Client,

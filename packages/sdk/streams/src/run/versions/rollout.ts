@@ -8,26 +8,27 @@ import { type PartitionCounts, countTasks } from '../topics.ts'
 export interface RolloutDeps extends Versions {
   readonly counts: PartitionCounts
   readonly log: Logger
-  /** Includes tasks that are stopping. */
+  /** Returns whether the worker has any tasks, including tasks that are stopping. */
   readonly hasTasks: () => boolean
   /** Notifies the group that `works` has changed. */
   readonly share: () => void
-  /** Lets all tasks commit, and wait for their `awaitTurn` again. */
+  /** Makes all tasks commit, and then wait in `awaitTurn` again. */
   readonly pause: () => void
 }
 
 /**
- * Keeps tasks from running beside those of a version that assigns the same topics to other tasks: both would process the same records, without fencing.
+ * Prevents two versions from running at once if they assign the same topics to different tasks. Such tasks do not fence
+ * each other, so both would process the same records.
  *
- * The old workers continue until a new one is assigned a task. Then they all yield their tasks, and the new ones wait for that. When the last new worker
- * has stopped, the old ones take the tasks back.
+ * The old workers continue until a new worker is assigned a task. Then they all yield their tasks, while the new
+ * workers wait. If the last new worker stops, the old workers take the tasks back.
  */
 export class Rollout {
   private readonly deps: RolloutDeps
   private readonly changes = new EventEmitter().setMaxListeners(0)
   /** The worker of the newest version to which this one yields. */
   private successor: Member | undefined
-  /** The workers of older versions with other tasks, until they have yielded. */
+  /** The workers of older versions that divide the tasks differently and have not yielded yet. */
   private predecessors: readonly Member[] = []
   private isWaiting = false
 
@@ -47,15 +48,18 @@ export class Rollout {
   }
 
   /**
-   * For the group leader. Sub-topologies that only a newer version has get their tasks when one of its workers leads, or when this one has yielded. Those of
-   * an older version keep theirs until it has yielded, or their topics would not be read.
+   * Returns the task count of a sub-topology, for the group leader.
+   *
+   * A sub-topology that exists only in a newer version has no tasks until this worker yields or a newer worker leads.
+   * One that exists only in an older version keeps its tasks until that version yields, so that its topics are still
+   * read.
    */
   taskCount(work: string): number {
     const versions = [this.successor?.tasksOf ?? this.tasksOf, ...this.predecessors.map((one) => one.tasksOf)]
     return versions.find((counts) => counts?.[work] !== undefined)?.[work] ?? 0
   }
 
-  /** The group has assigned the tasks, and none of them has been started yet. */
+  /** Called after the group has assigned the tasks, and before any of them starts. */
   assigned(members: readonly Member[]): void {
     const { version, history, log, share, pause } = this.deps
     const [before, wasWaiting] = [this.successor, this.isWaiting]

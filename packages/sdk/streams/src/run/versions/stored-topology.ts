@@ -29,14 +29,17 @@ import { createTopics, findTopics } from '../topics.ts'
 
 const KEY = 'topology'
 const SUFFIX = '-topology'
-/** In a header, because earlier versions of this library treat a description with unknown fields as a different topology. */
+/**
+ * The header that holds the version history. It cannot go in the description, because earlier releases treat unknown
+ * fields there as a topology change.
+ */
 const HISTORY = 'millrace-history'
 
 /** What a worker must know of the other versions of its application. */
 export interface Versions {
-  /** The topology, with the names that its sub-topologies had before. */
+  /** The topology, with the sub-topology names that it inherits from earlier versions. */
   readonly topology: Topology
-  /** Workers of the highest version get the tasks. */
+  /** The application version. Tasks are assigned to the workers with the highest version. */
   readonly version: number
   readonly history: History
 }
@@ -51,15 +54,17 @@ export interface StartOptions {
 /** A topology, paired with the stored one. */
 export interface Comparison {
   readonly stored: StoredVersion | null
-  /** The topology, with what it inherits. */
+  /** The topology, including what it inherits from the stored version, such as sub-topology names. */
   readonly topology: Topology
   readonly description: Description
   readonly isSame: boolean
 }
 
 /**
- * Compares the topology with the one that wrote the state, which is stored in a topic because other workers may have the state. Rejects if they are
- * incompatible, and stores it otherwise. A worker of an earlier version can restart while others run: each of its tasks then decides.
+ * Compares this topology with the one that wrote the state. Rejects if they are incompatible, and otherwise stores the
+ * new one. The topology is stored in a topic, because the state may be on other workers.
+ *
+ * A worker of an older version may restart while newer workers run. Each of its tasks then checks compatibility itself.
  */
 export async function checkTopology(client: Client, given: Topology, options: StartOptions): Promise<Versions> {
   const { dropState, log, prepare } = options
@@ -86,7 +91,10 @@ export async function checkTopology(client: Client, given: Topology, options: St
   return { topology, version: versionNumber(next), history: next.history }
 }
 
-/** Earlier releases do not store the key formats, with which the next version must be compared. */
+/**
+ * Adds the key formats to a description that an earlier release stored without them, so that the next version can be
+ * checked against them.
+ */
 async function addKeyFormats(client: Client, stored: StoredVersion, { keyFormats }: Description): Promise<void> {
   if (keyFormats !== undefined && stored.description.keyFormats === undefined)
     await store(client, { ...stored, description: { ...stored.description, keyFormats } })
@@ -98,12 +106,15 @@ export async function storeAgain(client: Client, { topology, version, history }:
   const refusals = stored === null ? await lostInRestore(client, description) : []
   if (refusals.length > 0) throw incompatibleError(`${topology.name} cannot continue`, refusals)
   if (stored !== null && versionNumber(stored) >= version) return
-  // The history and the commits of the running workers refer to this number.
+  // Keep the version number, because the history and the commits of running workers refer to it.
   const next = nextVersion(description, stored, () => Infinity)
   await store(client, { description: { ...next.description, version }, history })
 }
 
-/** For an application without a stored version. Topics that a backup does not cover come back empty with their IDs, so a task would not miss its state. */
+/**
+ * Detects state that was lost in a cluster restore, when no version is stored. Topics outside the backup come back
+ * empty but with the same IDs, so tasks would not notice the loss.
+ */
 async function lostInRestore(client: Client, { application, internalTopics }: Description): Promise<Incompatibility[]> {
   const [topic] = await findTopics(client, [`${application}${SUFFIX}`])
   if (topic === undefined || restoreCount(topic) === 0 || internalTopics.length === 0) return []
@@ -113,7 +124,10 @@ async function lostInRestore(client: Client, { application, internalTopics }: De
   return [{ step: null, why, fix }]
 }
 
-/** The number of a version that does not replace the stored one. An earlier version replaces it if no worker runs, or if it drops the state of a newer step. */
+/**
+ * Returns the topology's existing version number, or undefined if it must replace the stored version. An older version
+ * replaces the stored one only if no worker is running, or if it drops the state of a newer step.
+ */
 async function knownVersion(
   client: Client,
   { stored, description, isSame }: Comparison,
@@ -142,8 +156,8 @@ export async function compareWithStored(client: Client, given: Topology): Promis
 }
 
 /**
- * The committed offsets record which state belongs to which step, and brokers omit those of topics that the user may not see. A new version needs them
- * also for the inputs that it no longer reads.
+ * Checks that the user can see the offsets of all inputs, including inputs that the new version no longer reads. These
+ * offsets record which state belongs to which step, and brokers silently omit those of unauthorized topics.
  */
 async function checkOffsetsVisible(client: Client, { parts, internalTopics }: Description): Promise<void> {
   if (internalTopics.length === 0) return
@@ -151,13 +165,13 @@ async function checkOffsetsVisible(client: Client, { parts, internalTopics }: De
   await findTopics(client, topics)
 }
 
-/** What is stored if the version starts. */
+/** Builds the description and history to store if this version starts. */
 export async function buildSuccessor(client: Client, { stored, description }: Comparison): Promise<StoredVersion> {
   const offsets = stored === null ? [] : await client.admin.groups.offsets(description.application)
   return nextVersion(description, stored, (topics) => findLastActiveVersion(offsets, topics))
 }
 
-/** Why the version cannot replace the stored one. */
+/** Returns the reasons why this version cannot replace the stored one. */
 export async function startupIncompatibilities(
   client: Client,
   { stored, description }: Comparison,
@@ -180,7 +194,7 @@ export async function startupIncompatibilities(
   return findUndrainedTopics(client, application, { topics, dropState, mayGetMore })
 }
 
-/** A refusal for each of these internal topics that has records left, or may get more. */
+/** Returns an incompatibility for each of these internal topics that has unprocessed records, or may receive more. */
 export async function findUndrainedTopics(
   client: Client,
   application: string,
@@ -214,8 +228,11 @@ async function hasUnread(client: Client, group: string, topic: string): Promise<
 }
 
 /**
- * Rejects if another application has an internal topic or a transactional id of this one: `shop` with the state `eu-totals` has the same as `shop-eu` with `totals`.
- * Transactional IDs are compared only at the first start. Two applications that already run with the same ones might not use them, as with `atLeastOnce`.
+ * Rejects if an internal topic or transactional ID collides with another application's. For example, application `shop`
+ * with store `eu-totals` collides with application `shop-eu` with store `totals`.
+ *
+ * Transactional IDs are checked only at the first start, because applications that already share them may not use them
+ * (`atLeastOnce`).
  */
 export async function checkNames(client: Client, topology: Topology, log: Logger): Promise<void> {
   const topics = (await client.admin.listTopics()).map(({ name }) => name)
@@ -227,7 +244,7 @@ export async function checkNames(client: Client, topology: Topology, log: Logger
     const canClash = topic === `${other}${SUFFIX}` && [...own].some((name) => name.startsWith(`${other}-`))
     if (!canClash || other === topology.name) continue
     const stored = await readTopic(client, topic).catch((error: unknown) => {
-      // A topic without JSON belongs to something else.
+      // A topic that does not contain JSON is not a stored topology, so it needs no warning.
       if (!(error instanceof SyntaxError))
         log.warn({ error }, `cannot check whether ${other} uses the same internal topics`)
       return null
@@ -246,8 +263,10 @@ export async function checkNames(client: Client, topology: Topology, log: Logger
 }
 
 /**
- * At its first start, `shop-eu` can find internal topics that belong to `shop`, whose topology it may not see. Rejects if they have records. Empty ones
- * may have been created by an administrator, or by another worker that starts at the same time.
+ * Rejects if the internal topics already have records at the first start. They may belong to an application whose
+ * topology this user cannot see, as when `shop-eu` finds topics of `shop`.
+ *
+ * Empty topics are accepted, because an administrator or another starting worker may have created them.
  */
 async function checkHiddenOwner(client: Client, topology: Topology, log: Logger): Promise<void> {
   const { name } = topology
@@ -264,7 +283,7 @@ async function checkHiddenOwner(client: Client, topology: Topology, log: Logger)
       partitions.map((_, partition) => ({ topic, partition })),
     )
     const ends = await client.admin.partitionOffsets(partitions, 'latest')
-    // Another worker stores the topology before it writes any record.
+    // The records may be from another worker of this application. If so, it has stored the topology by now.
     if ((await findTopics(client, [`${name}${SUFFIX}`])).length > 0) return
     const used = partitions.find((_, at) => ends[at] !== 0)
     if (used === undefined)
@@ -291,7 +310,7 @@ async function isRunning(client: Client, group: string): Promise<boolean> {
   return found !== undefined && found.members.length > 0
 }
 
-/** Null before the first start of the application. */
+/** Reads the stored version, or returns null if the application has never started. */
 export async function storedVersion(client: Client, application: string): Promise<StoredVersion | null> {
   const topic = `${application}${SUFFIX}`
   return (await findTopics(client, [topic])).length > 0 ? readTopic(client, topic) : null

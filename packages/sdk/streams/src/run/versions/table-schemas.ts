@@ -1,4 +1,5 @@
-// The state has decoded values. They lack the fields that an earlier reader schema has skipped, which only the topic has.
+// Handles changes of a table's reader schema. The state holds decoded values, so fields that the old schema skipped
+// must be read from the topic again.
 import { isDeepStrictEqual } from 'node:util'
 import type { Client } from '@millrace/client'
 import { changelogTopic, type SubTopology, tableSource, type Topology } from '../../graph/topology.ts'
@@ -39,8 +40,8 @@ export interface RereadDeps {
 }
 
 /**
- * Decodes the rows of tables again whose reader schema has changed, from the records that their topics still have. It
- * emits nothing, and yields after each batch, so that the task can commit.
+ * Decodes a table's rows again after its reader schema has changed, using the records that its topic still has. It
+ * emits nothing, and yields after each batch so that the task can commit.
  */
 export async function* rereadTables(
   { client, subTopology, progress, ending: signal }: RereadDeps,
@@ -61,7 +62,7 @@ export async function* rereadTables(
         await prepare?.(record)
         const row = orNothing(() => readRow(source, record, 0)).value
         if (row === null) continue
-        // Of several records of a key with the same timestamp, the last one wins again.
+        // If several records of a key have the same timestamp, the last one wins, as it did originally.
         const { value, timestamp } = store.entry(row.key)
         if (value !== undefined && timestamp === row.timestamp && !isDeepStrictEqual(value, row.value))
           store.set(row.key, row.value, timestamp)

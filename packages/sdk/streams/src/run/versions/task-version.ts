@@ -23,13 +23,12 @@ export interface TaskVersionDeps extends Versions, TaskScope {
 /** What the application versions that ran a task earlier have left behind. */
 export interface TaskVersion {
   readonly gracePeriods: GracePeriodHistory
-  /** The offsets of the group. */
   readonly committed: readonly NewOffset[]
 }
 
 /**
- * A newer version may have started, and run the task, since this worker compared its topology with the stored one. Rejects if the task cannot resume
- * from what that version has committed. `fence` aborts the transaction that the worker of another task has left open.
+ * Rejects if the task cannot resume from its last commit. A newer version may have run the task since this worker
+ * checked its topology at startup. `fence` aborts any transaction that another task has left open.
  */
 export async function checkTask(deps: TaskVersionDeps, fence: (task: string) => Promise<void>): Promise<TaskVersion> {
   const { client, topology, subTopology, partition, version } = deps
@@ -60,7 +59,10 @@ function lastCommittedVersion({ subTopology, partition }: TaskVersionDeps, commi
   return Math.max(0, ...own.map((one) => readCommitMetadata(one).version ?? 0))
 }
 
-/** The other sub-topologies that read inputs of the task in the version that ran it last. A worker of that version may be stalled in an open transaction. */
+/**
+ * Returns the other sub-topologies that read this task's inputs in the version that last ran it. Their tasks must be
+ * fenced, because one may be stalled in an open transaction.
+ */
 function otherReaders({ subTopology, history }: TaskVersionDeps, last: number, newer: StoredVersion | null): string[] {
   const readers =
     newer !== null ? readersByTopic(newer.description) : last < history.sharesTasksFrom ? history.formerReaders : {}

@@ -9,16 +9,16 @@ import { connectionFor, LOG } from '../../run/application.ts'
 import type { KeyedResult, Sent } from './ledger.ts'
 import { appOf, INPUTS, type Program, type Result } from './programs.ts'
 
-/** One for each of the two partitions. */
+/** One key for each of the two partitions. */
 export const KEYS = ['a', 'd'] as const
 const POLL_INTERVAL_MS = 30
-/** Only looks count, so a busy machine has as long as it needs. */
+/** The timeout counts polls instead of time, so that a busy machine does not fail the test. */
 const MAX_POLLS = 2000
 
 export interface Running {
   readonly worker: Worker
   readonly program: Program
-  /** Why it has stopped. */
+  /** The error that stopped the worker, if any. */
   error: Error | null
 }
 
@@ -45,12 +45,12 @@ export class Deployment implements AsyncDisposable {
     )
   }
 
-  /** As retention does. */
+  /** Deletes the records of the users topic, as retention would. */
   async forgetUsers(): Promise<void> {
     for (const partition of [0, 1]) await this.cluster.client.admin.deleteRecords(`${this.name}.users`, partition, 1)
   }
 
-  /** Rejects if the program is refused. */
+  /** Starts a worker, and rejects if its version is refused. */
   async start(
     program: Program,
     { disk, dropState }: { readonly disk: number; readonly dropState: readonly string[] },
@@ -89,7 +89,7 @@ export class Deployment implements AsyncDisposable {
     return this.cluster.client.admin.groups.offsets(this.name)
   }
 
-  /** As the tools of an operator do it: without the metadata. */
+  /** Sets the group's offsets without metadata, as an operator's tool would. */
   async setOffsets(offsets: readonly NewOffset[]): Promise<void> {
     await this.cluster.client.admin.groups.alterOffsets(
       this.name,
@@ -101,7 +101,7 @@ export class Deployment implements AsyncDisposable {
     await this.cluster.client.admin.groups.delete(this.name)
   }
 
-  /** Waits until all tasks run and have processed their inputs. Returns the error of a worker that stops instead. */
+  /** Waits until all tasks have processed their inputs. If a worker stops first, returns its error. */
   async settle(): Promise<Error | null> {
     for (let polls = 0; polls < MAX_POLLS; polls++) {
       const error = this.running.find((one) => one.error !== null)?.error
@@ -116,7 +116,7 @@ export class Deployment implements AsyncDisposable {
     return this.cluster.records(`${this.name}.out`, { value: json<Result>() })
   }
 
-  /** Leaves nothing in the cluster. */
+  /** Stops the workers, and removes the application from the cluster. */
   async [Symbol.asyncDispose](): Promise<void> {
     await this.stop()
     const { admin } = this.cluster.client
@@ -130,7 +130,7 @@ export class Deployment implements AsyncDisposable {
     const versions = [...new Set(running.map(({ program }) => program))].map((one) => appOf(name, one).describe('json'))
     if (tasks.length < 2 * Math.min(...versions.map(({ parts }) => parts.length))) return false
     if (tasks.some(({ state }) => state !== 'running')) return false
-    // Beside another version, a part may have to wait for its tasks.
+    // Skip internal topics while two versions run, because a sub-topology may not have its tasks yet.
     const internal = versions.length === 1 ? versions.flatMap(({ internalTopics }) => internalTopics) : []
     const between = internal.filter(({ kind }) => kind === 'repartition').map((topic) => topic.name)
     return (
@@ -138,13 +138,13 @@ export class Deployment implements AsyncDisposable {
         [...INPUTS, 'users'].map((topic) => `${name}.${topic}`),
         0,
       )) &&
-      // The end of a transaction takes an offset.
+      // Allow a lag of one offset for the transaction marker.
       (await this.isRead(between, 1)) &&
       this.isRead([`${name}.out`], Infinity, 1)
     )
   }
 
-  /** Whether no transaction is open in these topics, and the group lacks at most so many offsets of each partition. */
+  /** Whether these topics have no open transaction, and the group lags by at most `slack` offsets in each partition. */
   private async isRead(topics: readonly string[], slack: number, partitions = 2): Promise<boolean> {
     if (topics.length === 0) return true
     const { admin } = this.cluster.client

@@ -6,7 +6,7 @@ export interface Sent {
   readonly input: InputName
   readonly key: string
   readonly timestamp: number
-  /** Whether a window may leave it out: it is late, or its window is still open at the end. */
+  /** Whether window results may omit the record, because it is late or its window is still open at the end. */
   readonly isOutside: boolean
 }
 
@@ -14,7 +14,7 @@ interface Account {
   readonly step: Step
   readonly must: Set<number>
   readonly may: Set<number>
-  /** Its inputs were read again, which only a step without state may show. */
+  /** Whether the step's inputs were replayed. Only a stateless step may produce duplicates as a result. */
   mayRepeat: boolean
 }
 
@@ -26,7 +26,7 @@ export interface KeyedResult {
 export class Ledger {
   private readonly accounts = new Map<number, Account>()
 
-  /** A record comes while workers of these versions run. Any of them can process it. */
+  /** Notes a record that was sent while these versions were running. Any of them may process it. */
   add({ id, input, isOutside }: Sent, versions: readonly Program[]): void {
     const readers = versions.map((program) => program.filter(({ inputs }) => inputs.includes(input)))
     for (const step of readers.flat()) {
@@ -46,7 +46,10 @@ export class Ledger {
     }
   }
 
-  /** What is wrong with the results. Only the steps of `last` had the time to finish. */
+  /**
+   * Returns the problems in the results. Only the steps of `last` must be complete, since the others may not have had
+   * time to finish.
+   */
   faultsOf(results: readonly KeyedResult[], last: Program): string[] {
     return [...this.accounts.values()].flatMap(({ step, must, may, mayRepeat }) => {
       const own = results.filter(({ value }) => value?.life === step.life)

@@ -1,4 +1,5 @@
-// The results of a program equal those of the model, or a start is refused. A seed makes a program, and what an operator does to it between its runs.
+// Checks that after any change, a program either matches the model or refuses to start. A seed generates the program
+// and the operator's actions between its runs.
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -9,11 +10,10 @@ import { Ledger, type Sent } from './ledger.ts'
 import { type Change, Changes, INPUTS, NAMES, type Program, programAsText } from './programs.ts'
 
 export interface Report {
-  /** What was done, and what came of it. */
+  /** A log of the actions and their outcomes. */
   readonly story: string[]
-  /** Empty if nothing is wrong. */
   readonly faults: string[]
-  /** How often the application went on after a change, and how often a start was refused. */
+  /** How many starts after a change were accepted, and how many were refused. */
   accepted: number
   refused: number
 }
@@ -23,7 +23,10 @@ const FIRST_TIME = 6_000_000
 const BETWEEN_BATCHES_MS = 600_000
 const REFUSAL = /would lose state|would be counted twice/
 
-/** A cluster for any number of seeds, one after the other. Their records are of 1970, so retention would delete them. */
+/**
+ * Creates a cluster that consecutive seeds can share. Retention is disabled, because the records have timestamps in
+ * 1970.
+ */
 export function clusterForChanges(): Promise<TestCluster> {
   return createTestCluster({
     properties: {
@@ -44,7 +47,7 @@ export async function lifetimeOf(cluster: TestCluster, seed: number): Promise<Re
   }
 }
 
-/** Something has happened after which the scenario cannot go on. */
+/** A failure that ends the scenario. */
 class Fault extends Error {}
 
 class Lifetime {
@@ -55,10 +58,10 @@ class Lifetime {
   private readonly ledger = new Ledger()
   private readonly sent: Sent[] = []
   private program: Program
-  /** The version that was started last, which may have been taken back. */
+  /** The version that was started last, even if it was rolled back. */
   private stored: Program
   private time = FIRST_TIME
-  /** That of the one worker which runs between two events. */
+  /** The disk of the single worker that runs between events. */
   private disk = 0
   private disks = 0
 
@@ -99,7 +102,7 @@ class Lifetime {
     else await this.resume()
   }
 
-  /** Workers of both versions run side by side. In the end the new version has replaced the old one, or is taken back. */
+  /** Runs both versions side by side, then either completes the upgrade or rolls it back. */
   private async rollOut(): Promise<void> {
     const { deployment, report } = this
     const change = this.changes.next(this.program)
@@ -121,12 +124,12 @@ class Lifetime {
     if (isTakenBack && !this.isRefused(await deployment.settle())) return
     this.program = change.program
     if (!isTakenBack) return
-    // As the error advises.
+    // Follow the advice in the error message.
     await deployment.stop()
     await this.resume()
   }
 
-  /** Stops the worker, does something to the offsets of its group, and starts it again. */
+  /** Stops the worker, tampers with its group's offsets, and restarts it. */
   private async changeOffsets(): Promise<void> {
     const { deployment, report } = this
     await deployment.stop()
@@ -143,7 +146,7 @@ class Lifetime {
     const error = await deployment.settle()
     if (!this.isRefused(error)) return void report.accepted++
     if (how === 'set to where they were') throw new Fault(`nothing has changed, but: ${error?.message}`)
-    // As the error advises. Other tasks may have gone on meanwhile.
+    // Follow the advice in the error message. Other tasks may have made progress in the meantime.
     await deployment.stop()
     const now = await deployment.offsets()
     const isBehind = ({ topic, partition, offset }: (typeof before)[number]): boolean =>
@@ -193,7 +196,7 @@ class Lifetime {
     return 'on another disk'
   }
 
-  /** After the last records, others close their windows. */
+  /** Sends a round of records. The last round is followed by later records that close its windows. */
   private async work({ isLast = false } = {}): Promise<void> {
     await this.settle()
     await this.send()
@@ -208,7 +211,7 @@ class Lifetime {
     if (error !== null) throw new Fault(error.message)
   }
 
-  /** A record for each input and key, and before it one whose window was closed long ago. */
+  /** Sends a record for each input and key, preceded by a late record whose window closed long ago. */
   private async send({ isOutside = false } = {}): Promise<void> {
     const { deployment, sent } = this
     const times = this.time > FIRST_TIME + BETWEEN_BATCHES_MS ? [FIRST_TIME, this.time] : [this.time]

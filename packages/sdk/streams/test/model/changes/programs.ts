@@ -1,4 +1,4 @@
-// Small programs, and changes of them. Each result has the ids of the records that it was made of.
+// Generates small programs and changes to them. Each result lists the IDs of the records that it was computed from.
 import { json } from '@millrace/client'
 import { type App, collect, type Stream, streams, type Table } from '@millrace/streams'
 import type { Random } from '../random.ts'
@@ -6,16 +6,16 @@ import type { Random } from '../random.ts'
 export const INPUTS = ['a', 'b'] as const
 export type InputName = (typeof INPUTS)[number]
 
-/** A way from some inputs to the topic `out`. */
+/** A pipeline from some inputs to the topic `out`. */
 export interface Step {
   readonly name: string
-  /** Another one for each step that is added, also if an earlier one had its name. */
+  /** A unique number for each added step, even one that reuses an earlier name. */
   readonly life: number
   readonly kind: 'total' | 'window' | 'lookup' | 'copy'
   readonly inputs: readonly InputName[]
   readonly via: 'direct' | 'keyBy' | 'repartition'
   readonly late: number
-  /** Whether a direct copy reads each input on its own, so that they can be in different parts. */
+  /** Whether a direct copy reads each input separately, so that the inputs can be in different sub-topologies. */
   readonly isApart?: boolean
 }
 
@@ -24,9 +24,9 @@ export type Program = readonly Step[]
 export interface Result {
   readonly life: number
   readonly ids: readonly number[]
-  /** Of a window. */
+  /** The window start, for a windowed result. */
   readonly start?: number
-  /** What a lookup has found. */
+  /** The result of the table lookup. */
   readonly user?: string | null
 }
 
@@ -40,7 +40,7 @@ export function programAsText(program: Program): string {
   return program.map(stepAsText).join('; ')
 }
 
-/** The names of its topics begin with that of the application. */
+/** Builds the application for a program. Its topic names are prefixed with `name`. */
 export function appOf(name: string, program: Program): App {
   const app = streams(name, { idle: '1h' })
   const read = (inputs: readonly InputName[]): Stream<string, number> =>
@@ -54,7 +54,7 @@ export function appOf(name: string, program: Program): App {
       ? step.inputs.map((one) => [one])
       : [step.inputs])
       resultsOf(step, read(inputs), users).to(`${name}.out`)
-  // Each version reads all inputs, so that a record belongs to the steps of the version that runs when it comes.
+  // Every version reads all inputs, so that each record is processed by the version that is running when it arrives.
   for (const input of INPUTS) read([input]).filter(() => false)
   return app
 }
@@ -77,14 +77,14 @@ function resultsOf(
 export interface Change {
   readonly kind: 'none' | 'add' | 'remove' | 'rename' | 'reorder' | 'move' | 'input' | 'late' | 'parts'
   readonly program: Program
-  /** Whether the manual promises that it is accepted, with the right `dropState`. */
+  /** Whether the manual guarantees that this change is accepted, given the right `dropState`. */
   readonly isSafe: boolean
 }
 
-/** So few that names of steps that were given up are used again. */
+/** There are only a few names, so that the names of dropped steps get reused. */
 export const NAMES = ['p', 'q', 'r', 's', 't']
 
-/** Draws programs and their next versions. */
+/** Generates random programs and their next versions. */
 export class Changes {
   private readonly random: Random
   private incarnations = 0

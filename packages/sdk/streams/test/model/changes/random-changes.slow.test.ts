@@ -3,7 +3,7 @@ import { clusterForChanges, lifetimeOf } from './lifetime.ts'
 
 const FIRST = Number(process.env['MILLRACE_SEED'] ?? 1)
 const SEEDS = Array.from({ length: 2 * inject('depth') }, (_, at) => FIRST + at)
-/** The search has found a fault with each of these. */
+/** Seeds with which the random search has found bugs. */
 const FOUND = [6, 7, 22, 252, 670]
 
 it(`after random changes of a program the results are right, or a start is refused (MILLRACE_SEED=${FIRST})`, async () => {

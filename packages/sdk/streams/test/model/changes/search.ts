@@ -1,5 +1,5 @@
-// Looks for changes of a program after which results are silently wrong: `node search.ts --seconds 60`, or `--seed 17` for one trace. `--seed 1 --seeds 20` tells
-// all faults of twenty.
+// Searches for program changes that silently produce wrong results: `node search.ts --seconds 60`.
+// `--seed 17` traces one seed, and `--seed 1 --seeds 20` lists the faults of twenty seeds.
 import { randomInt } from 'node:crypto'
 import { parseArgs } from 'node:util'
 import { clusterForChanges, lifetimeOf } from './lifetime.ts'

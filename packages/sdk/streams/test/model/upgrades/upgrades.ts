@@ -1,4 +1,5 @@
-// An upgraded application equals a recomputed one, or is refused. After a refusal, the way that it names must work.
+// Checks that an upgrade either gives the same state as recomputing from scratch, or is refused. The fix that a refusal
+// suggests must work.
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -33,9 +34,12 @@ const ACCOUNTS = [0, 1, 2, 3, 4, 5]
 const UPGRADES = 3
 
 export interface UpgradeOptions {
-  /** The release that runs the first version, before this one takes over. */
+  /** The library release that runs the first version, before the current release takes over. */
   readonly release?: Library
-  /** How often the state is read before a difference counts. Only reads count, so a busy machine has time enough. */
+  /**
+   * How many times to poll the state before reporting a difference. Counting polls instead of time tolerates a busy
+   * machine.
+   */
   readonly polls?: number
 }
 
@@ -64,7 +68,7 @@ export async function runUpgrades(
   }
 }
 
-/** Local stores that no step has would take disk space for ever, and count in the placement of tasks. */
+/** Finds local stores that no step uses. They would waste disk space forever, and distort task placement. */
 function findLeftovers(worker: streams.Worker): string[] {
   return [...worker['runners'].values()].flatMap(({ id, running, subTopology }) =>
     Object.keys(running?.state.position.changelogs ?? {})
@@ -85,7 +89,9 @@ class Upgrades {
   /** How many orders of each account the aggregate with each name has received. */
   private readonly orders = new Map<string, number>()
   private readonly dropState: string[] = []
-  /** A join that a version adds cannot know which rows the output topic has. */
+  /**
+   * Whether the output topic is checked. A join added by a later version cannot know which rows that topic already has.
+   */
   private checksOutput = true
   private version: Version
   private disk = 0
@@ -127,14 +133,17 @@ class Upgrades {
     return report
   }
 
-  /** The offsets of a removed input stay in the group. An operator sets those of an added one. */
+  /**
+   * Adds or removes an input. A removed input's offsets stay in the group, and an added input's offsets are set as an
+   * operator would.
+   */
   private async changeInputs(): Promise<void> {
     if (!this.changesInputs) return
     const { cluster, name } = this
     const hasViews = !this.version.hasViews
     this.version = { ...this.version, hasViews }
     const offsets = [0, 1].map((partition) => ({ topic: `${name}.views`, partition, offset: 0 }))
-    // The second time, the input comes back with the offsets that it has left.
+    // The second time that the input is added, it resumes from its old offsets instead.
     if (hasViews && ++this.additions !== 2) await cluster.client.admin.groups.alterOffsets(name, offsets)
   }
 

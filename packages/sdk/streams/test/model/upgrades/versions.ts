@@ -25,7 +25,10 @@ export const SCHEMAS: readonly object[] = [1, 2, 3].map((length) => ({
   fields: FIELDS.slice(0, length),
 }))
 
-/** A step between the table and its consumers. Its function depends on `n`, which its source text does not show. */
+/**
+ * A step between the table and its consumers. Its function captures `n`, so it can change without a change in its
+ * source text.
+ */
 interface Stage {
   readonly kind: 'filter' | 'map' | 'join' | 'left join'
   readonly n: number
@@ -44,7 +47,7 @@ export interface Version {
   readonly merge: number
   readonly kind: 'inner' | 'left'
   readonly groupKeys: 'text' | 'json'
-  /** Whether a filter reads the headers. Lookups do not have those, so it comes last. */
+  /** Whether a filter reads record headers. That filter comes last, because lookups have no headers. */
   readonly readsHeaders: boolean
   /** Whether the aggregate of the stream, which has object keys, is joined with a table. */
   readonly isLimited: boolean
@@ -106,7 +109,7 @@ const referenceOf = (item: Item, { reference }: Version): string | null =>
 type Merge = (item: Item, rate: number | null) => number
 const MERGES: readonly Merge[] = [(item, rate) => weight(item) + (rate ?? 50), (item, rate) => item.x - (rate ?? 50)]
 
-/** The names of its topics begin with that of the application. */
+/** Builds one version of the application. Its topic names are prefixed with the application name. */
 export function buildApp(
   library: Library,
   version: Version,

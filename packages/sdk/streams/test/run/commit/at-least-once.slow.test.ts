@@ -29,7 +29,7 @@ it('the last result of a window has all of its records after a crash', async () 
   await cluster.send('visits', at(1003, 2000))
   await processed()
   await first.close()
-  // As if it had crashed after it wrote the results, and before it committed the offsets.
+  // Simulate a crash between writing the results and committing the offsets.
   await groups.alterOffsets('counts', offsets)
   await using _ = await startWorker(cluster, counts(), options)
   await processed()

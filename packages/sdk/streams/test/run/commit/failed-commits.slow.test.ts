@@ -13,7 +13,10 @@ const aborted = refusal(ErrorCode.TRANSACTION_ABORTABLE)
 
 afterEach(() => void vi.restoreAllMocks())
 
-/** Runs a worker whose first commits fail. Resolves with the batch sizes of its producers, when it has written a record after the first one. */
+/**
+ * Runs a worker whose first commits fail with `errors`. Returns the batch sizes of its producers once it has written a
+ * second record.
+ */
 async function batchSizesAfter(errors: readonly Error[]): Promise<unknown[]> {
   await using cluster = await startCluster({ topics: { in: { records: [{ value: '1' }] }, out: {} } })
   const { client } = cluster
@@ -51,7 +54,7 @@ it('returns to large batches some time after a transaction that was aborted', as
   // oxlint-disable-next-line typescript/unbound-method -- It is called with its object.
   const { learnFrom } = WrittenTopics.prototype
   vi.spyOn(WrittenTopics.prototype, 'learnFrom').mockImplementationOnce(function (this: WrittenTopics, error) {
-    // It was long ago.
+    // Pretend that the abort happened long ago.
     const clock = vi.spyOn(performance, 'now').mockReturnValue(-Infinity)
     const learning = learnFrom.call(this, error)
     clock.mockRestore()

@@ -1,4 +1,5 @@
-// Counts visits at least once. As a program it stands still at the visit "stop", until it gets SIGCONT.
+// Counts visits with `atLeastOnce`. When run as a program, it suspends itself at the visit "stop" until it receives
+// SIGCONT.
 import { writeSync } from 'node:fs'
 import { type ConnectionOptions, text } from '@millrace/client'
 import { type App, count, type Stream, streams } from '@millrace/streams'

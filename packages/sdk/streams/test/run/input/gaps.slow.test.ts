@@ -5,7 +5,7 @@ import type { TestCluster } from '@millrace/testing'
 import { expect, it, vi } from 'vitest'
 import { startCluster, startWorker, stateFolder } from '../workers.ts'
 
-// The offsets of the group do not tell what the state has of an input.
+// Cases in which the group's offsets do not show which input records the state contains.
 
 const order = { key: 'ada', value: '1' }
 
@@ -53,7 +53,7 @@ it('replaces the topic of a step, although no record came while it read both', a
   expect(await results(cluster, last, 2)).toEqual(['{"n":1}', '{"n":2}'])
 })
 
-/** Runs a join, and creates the topic of its table again without records. */
+/** Runs a join, then recreates the table's topic empty. */
 async function withoutUsers(cluster: TestCluster): Promise<App> {
   const app = streams('shop', { idle: '1h' })
   app

@@ -87,7 +87,7 @@ function sendUser(cluster: TestCluster, key: string, city: string | null): Promi
   return cluster.send('users', [{ key, value: city === null ? null : { city } }])
 }
 
-/** The cities in the topic; undefined for a deletion. */
+/** Sends another record to trigger compaction, and returns the cities in the topic (undefined for a tombstone). */
 async function valuesAfterAnother(cluster: TestCluster): Promise<unknown[]> {
   await sendUser(cluster, 'bob', 'Chur')
   return (await cluster.records('users', { value: json<User>() })).map(({ value }) => value?.city)
@@ -149,7 +149,7 @@ it('a table deletes all keys that its topic has forgotten, although the task fai
   await using cluster = await startCluster({ topics: { users: { records } } })
   let left = Infinity
   const prepareEncode = async (): Promise<void> => {
-    // In this time a commit becomes due, so those before this key are committed.
+    // Wait until a commit is due, so that the deletions before this key are committed.
     await sleep(5)
     if (--left === 0) throw Object.assign(new Error('no answer'), { retriable: true })
   }
@@ -203,7 +203,7 @@ it('a table has its values on another disk, too, although its topic deletes old 
   await cluster.send('orders', [{ key: '7', value: '1' }])
   await cluster.records('out', { count: 1, timeoutMs: 60_000 })
   await first.close()
-  // As the default of retention.ms does it after a week.
+  // Delete the record, as the default `retention.ms` would after a week.
   await cluster.client.admin.deleteRecords('users', 0, 1)
   await using _ = await startWorker(cluster, shop, { stateDir: await stateFolder() })
   await cluster.send('orders', [{ key: '7', value: '1' }])
@@ -244,7 +244,7 @@ it('goes on with a table of an earlier version, which had no changelog', async (
   await admin.deleteTopic('directory-users-changelog')
   for (const [city, expected] of [
     ['Basel', { Bern: 1, Basel: 1 }],
-    // Now it has a changelog, so it needs its topic no more.
+    // By now the table has a changelog, and no longer needs its source topic.
     ['Chur', { Bern: 1, Basel: 0, Chur: 1 }],
   ] as const) {
     await using _ = await startWorker(cluster, cities(), { stateDir: await stateFolder() })

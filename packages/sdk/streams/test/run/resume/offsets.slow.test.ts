@@ -75,7 +75,7 @@ it('refuses to count records twice behind an internal topic, and computes a step
   await results(cluster, 2)
   await first.close()
   const { groups } = cluster.client.admin
-  // With the metadata of the last commit.
+  // Rewind the offsets, but keep the metadata of the last commit.
   const committed = (await groups.offsets('shop')).filter(({ topic }) => topic === 'orders')
   await groups.alterOffsets(
     'shop',
@@ -100,7 +100,10 @@ async function startOnce(cluster: TestCluster, stateDir: string): Promise<void> 
   await expect.poll(() => worker.tasks, { timeout: 60_000 }).toMatchObject([{ state: 'running' }])
 }
 
-/** Resolves with the message with which a worker stops, or when it has written more results than these. */
+/**
+ * Runs a worker until it fails or the output has more than `known` results. Returns its error message, or an empty
+ * string.
+ */
 async function outcomeOf(cluster: TestCluster, stateDir: string, known: number): Promise<string> {
   await using worker = await startWorker(cluster, totals(), { stateDir })
   let message = ''
@@ -166,7 +169,7 @@ it.each(['the disk', 'a start without records'])(
     const stale = (await cluster.records(copies)).slice(-1).map(({ key, value }) => ({ key, value }))
     await cluster.send('orders', [order])
     await runUntil(cluster, 2, stateDir)
-    // As if that release had made the last commit.
+    // Make the last commit look like that of an earlier release.
     await cluster.send(copies, stale)
     const last = (await groups.offsets('shop'))[0] as NewOffset
     const { id, at = 0, startOffsets } = readCommitMetadata(last)

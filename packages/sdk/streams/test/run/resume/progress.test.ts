@@ -51,7 +51,7 @@ it('a task finds where its stores begin, although the program does not read the 
       metadata: '',
       ...one,
     }))
-  // As earlier versions have committed it.
+  // Earlier releases committed the start offsets with only one of the topics.
   const committed = [...offsetOf('refunds', {}), ...offsetOf('orders', { startOffsets })]
   expect(committedState(after, 0, committed)).toMatchObject({ committed: 'own', startOffsets })
 })

@@ -21,7 +21,7 @@ async function results(cluster: TestCluster, topic: string): Promise<unknown[]> 
   return records.map(({ value }) => JSON.parse(value ?? '') as unknown)
 }
 
-/** Like some tools, this keeps the metadata of the offsets. */
+/** Runs the application, then rewinds its input. Like some tools, it keeps the offset metadata. */
 async function runAndRewind(cluster: TestCluster, app: App): Promise<void> {
   await using worker = await startWorker(cluster, app, { stateDir: await stateFolder() })
   await results(cluster, 'first')

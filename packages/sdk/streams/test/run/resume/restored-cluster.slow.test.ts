@@ -10,7 +10,7 @@ import { startCluster, startWorker, stateFolder } from '../workers.ts'
 const LONG_WAIT = { timeout: 60_000 }
 const START = Date.now() - 3_600_000
 
-/** Adds up the prices of orders, and reminds of the first order after ten minutes. */
+/** Adds up the prices of orders, and emits a reminder ten minutes after the first order. */
 function shop(): App {
   const app = streams('shop', { idle: '1h' })
   const orders = app.stream('orders') as Stream<string, Uint8Array>

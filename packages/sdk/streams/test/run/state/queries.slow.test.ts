@@ -16,7 +16,7 @@ function sales(): App {
   return app
 }
 
-/** A JSON number as the value, for each hour one record. */
+/** Returns one record per key for each of three hours, with a JSON number as its value. */
 function events(keys: readonly string[]): { key: string; value: string; timestamp: number }[] {
   return [0, 1, 2].flatMap((hour) => keys.map((key) => ({ key, value: String(hour + 1), timestamp: hour * HOUR })))
 }
@@ -28,7 +28,7 @@ async function all<T>(entries: AsyncIterable<T>): Promise<T[]> {
 }
 
 it('answers queries by key and range, also for windows, and reports which worker has a key', async () => {
-  // Keys that begin alike, and one whose next bytes look like the start of a window.
+  // The keys share prefixes, and `a\0` looks like `a` followed by a window start.
   const keys = ['a', 'ab', 'a\0', 'b', 'c', 'd', 'e', 'f']
   await using cluster = await startCluster({
     topics: { events: { partitions: 3 }, prices: { records: [{ key: 'tea', value: '2' }] } },
@@ -110,7 +110,7 @@ function counts(): App {
   return app
 }
 
-/** A cluster on which a worker has counted each key once, and has ended. */
+/** Returns a cluster on which a worker has counted each key once and then stopped. */
 async function counted(keys: readonly string[], partitions: number): Promise<TestCluster> {
   const cluster = await startCluster({ topics: { events: { partitions } } })
   await cluster.send(

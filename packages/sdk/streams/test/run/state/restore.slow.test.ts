@@ -13,7 +13,7 @@ function counts(topic = 'letters', idle = '1h' as const): App {
 
 const letters = (text: string) => text.split('').map((key) => ({ key, value: 'x' }))
 
-/** The last total of each letter, when there are so many results. */
+/** Waits for `results` results, and returns the last total of each letter. */
 async function totals(cluster: TestCluster, results: number): Promise<unknown> {
   const found = await cluster.records('totals', { count: results, timeoutMs: 60_000, value: json<{ n: number }>() })
   return Object.fromEntries(found.map(({ key, value }) => [key, value?.n]))
@@ -37,7 +37,7 @@ it.each(['exactlyOnce', 'atLeastOnce'] as const)(
     const first = await startWorker(cluster, counts(), { stateDir: own, guarantee })
     expect(await totals(cluster, 2)).toEqual({ a: 2 })
     await first.close()
-    // The second one restores the state, and has no records.
+    // The second worker only restores the state, and processes no records.
     for (const stateDir of [own, other]) {
       await using worker = await startWorker(cluster, counts(), { stateDir, guarantee })
       await expect.poll(() => worker.tasks).toMatchObject([{ state: 'running' }])

@@ -22,7 +22,7 @@ function snapshotsIn(storage: SnapshotStorage, signal = new AbortController().si
 }
 
 const VALUE_BYTES = 4000
-/** Cannot be compressed, so that a state soon has several tables. */
+/** Incompressible data, so that the state quickly grows to several SSTables. */
 const NOISE = Buffer.alloc(4 << 20)
 for (let at = 0, random = 1; at < NOISE.length; at += 4) {
   random = (Math.imul(random, 1_664_525) + 1_013_904_223) >>> 0
@@ -41,7 +41,7 @@ async function fill(state: State, from: number, to: number): Promise<void> {
     )
 }
 
-/** The content of a state, briefly. */
+/** Returns a short summary of a state's content. */
 async function contentOf(state: State): Promise<unknown> {
   const keys = await state.keys('values', { limit: Infinity })
   const last = keys.at(-1)
@@ -67,7 +67,7 @@ it('a state on another disk begins with the newest snapshot, and a table is uplo
   const second = await storage.list('app/task/files')
   expect(first.length).toBeGreaterThan(3)
   expect(second.filter((name) => first.includes(name)).length).toBeGreaterThan(2)
-  // What came after the snapshot is not in it.
+  // These later writes must not appear in the snapshot.
   await fill(state, 3100, 3200)
   await using copy = await openState(join(other, 'task'), (path) => snapshotsIn(storage).restore(path, () => true))
   expect(await contentOf(copy)).toEqual([3100, 3100, 3099])
@@ -124,7 +124,7 @@ it('old snapshots are deleted with the objects that only they have', async () =>
   const storage = new DirectoryStorage(await stateFolder())
   const path = join(directory, 'task')
   for (let round = 1; round <= 4; round++) {
-    // Another database has other tables.
+    // Start a new database, so that the snapshots share no SSTables.
     await rm(path, { recursive: true, force: true })
     await using state = await openState(path)
     await fill(state, 0, 1000 * round)

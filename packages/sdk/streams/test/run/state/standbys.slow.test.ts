@@ -6,7 +6,7 @@ import { expect, it } from 'vitest'
 import { startCluster, startWorker, stateFolder } from '../workers.ts'
 
 const PARTITIONS = 2
-/** More changes than a worker may lack when it takes a task over. */
+/** More changes than a standby may lag by and still take over a task. */
 const KEYS = 12_000
 
 function counts(): App {
@@ -31,11 +31,11 @@ it('a task moves to a new worker only when that has a copy of the state', async 
   for (let partition = 0; partition < PARTITIONS; partition++) await sendAll(cluster, partition)
   await cluster.caughtUp('counts', { timeoutMs: 60_000 })
   await using second = await startWorker(cluster, counts(), { stateDir: await stateFolder(), standbys: 1 })
-  // At first it copies.
+  // At first, the new worker has only standbys.
   expect(second.tasks).toEqual([])
   const shares = (): number[] => [running(first).length, running(second).length]
   await expect.poll(shares).toEqual([1, 1])
-  // Now each has copies of the tasks of the other.
+  // Now each worker has standbys of the other's tasks.
   const copies = async (worker: Worker): Promise<string[]> =>
     (await worker.metrics()).standbys.filter((one) => one.recordsToRestore === 0).map(({ id }) => id)
   await expect.poll(async () => (await copies(second)).toSorted()).toEqual(running(first).toSorted())

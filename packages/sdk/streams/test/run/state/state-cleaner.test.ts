@@ -9,7 +9,7 @@ import { openState, stateFolder } from '../workers.ts'
 
 const { log } = runSettings(PROCESS, { bootstrap: ['localhost:9092'], stateDir: 'state' }, 'app')
 
-/** As if the directory had been created two days ago. Writing to the files in it does not change that. */
+/** Backdates a directory by two days. Writing to the files in it does not update that time. */
 async function age(path: string): Promise<void> {
   const before = new Date(Date.now() - 2 * 86_400_000)
   await utimes(path, before, before)

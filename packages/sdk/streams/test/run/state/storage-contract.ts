@@ -1,7 +1,7 @@
 import type { SnapshotStorage } from '@millrace/streams'
 import { expect, it } from 'vitest'
 
-/** What every storage of snapshots must do. `create` returns an empty one. */
+/** The contract tests for snapshot storages. `create` must return an empty storage. */
 export function storageContract(create: () => Promise<SnapshotStorage>): void {
   const bytes = (text: string): Uint8Array => Buffer.from(text)
   const textOf = (content: Uint8Array | null): string | null => content && Buffer.from(content).toString()

@@ -21,7 +21,10 @@ async function work(cluster: TestCluster, app: App): Promise<void> {
   await cluster.caughtUp('app', { timeoutMs: 60_000 })
 }
 
-/** Leaves the commits of an earlier release, which knows neither the stores of emitted rows nor reader schemas. */
+/**
+ * Runs a worker, then rewrites its commits to look like those of an earlier release, without emitted-row stores or
+ * reader schemas.
+ */
 async function workAsEarlierRelease(cluster: TestCluster, app: App): Promise<void> {
   await work(cluster, app)
   const unknown = app.topology().parts.flatMap((part) => {
@@ -38,7 +41,7 @@ async function workAsEarlierRelease(cluster: TestCluster, app: App): Promise<voi
   await groups.alterOffsets('app', offsets)
 }
 
-/** The topic `out` as compaction leaves it. */
+/** Returns the last value of each key in the topic `out`. */
 async function results(cluster: TestCluster): Promise<unknown> {
   const records = await cluster.records('out', { value: json() })
   return Object.fromEntries(records.map(({ key, value }) => [key, value]))

@@ -28,7 +28,7 @@ it('a worker of the old version can start again, and leaves the tasks to the new
   expect(again.tasks).toEqual([])
   await again.close()
   await next.close()
-  // Without the new one, the state of its table would be lost.
+  // With no new worker running, starting the old version is a rollback that would lose the new table's state.
   await expect(startWorker(cluster, version(false), { stateDir })).rejects.toThrow('latest loses its state')
 })
 
@@ -78,7 +78,7 @@ it('a new version that reads one more topic first doubles no result', async () =
   }
   const leader = await startWorker(cluster, version(false, 0), { stateDir: await stateFolder() })
   await using _ = await startWorker(cluster, version(true, 0), { stateDir: await stateFolder() })
-  // An old worker that was started again during the replacement.
+  // Simulate an old worker that restarts during the rollout.
   await using old = await startWorker(cluster, version(false, 1_000), { stateDir: await stateFolder() })
   await expect.poll(() => old.tasks.map(({ state }) => state)).toEqual(['running'])
   const partition = Number(old.tasks[0]?.id.at(-1))
@@ -125,7 +125,7 @@ it.each(['separates', 'joins'])(
     await using first = await start(false)
     await using second = await start(false)
     await expect.poll(() => [running(first), running(second)]).toEqual([oldTasks / 2, oldTasks / 2])
-    // One ends whose task the new version has, too. If it can, the leader of the group stays.
+    // Stop a worker whose task also exists in the new version, keeping the group leader if possible.
     const [old, replaced] = second.tasks.some(({ id }) => id.startsWith('orders')) ? [first, second] : [second, first]
     await using next = await start(true)
     await replaced.close()
@@ -141,7 +141,8 @@ it.each(['separates', 'joins'])(
   },
 )
 
-// The joined part has the name of its first topic. With one of the two names, the old worker keeps its only task.
+// The merged sub-topology is named after its first topic. In one of these two orders, the old worker keeps its only
+// task.
 it.each([
   ['orders', 'refunds'],
   ['refunds', 'orders'],
@@ -163,7 +164,7 @@ it.each([
   expect(all.map(({ value }) => value ?? '').toSorted()).toEqual(['orders', 'refunds'])
 })
 
-/** Lets a new version process a record while a worker of the old one stands by, and takes it back. Returns that worker. */
+/** Lets a new version process a record while an old worker stands by, then rolls back. Returns the old worker. */
 async function tried(cluster: TestCluster, [before, after]: readonly [App, App]): Promise<Worker> {
   await using replaced = await startWorker(cluster, before, { stateDir: await stateFolder() })
   const old = await startWorker(cluster, before, { stateDir: await stateFolder() })

@@ -16,6 +16,6 @@ it('a version keeps its number and history when the cluster is restored to a poi
   const running = await start('first', 'added')
   await cluster.send('app-topology', [{ key: 'topology', value: backup?.value ?? null }])
   await storeAgain(cluster.client, running)
-  // The running workers would discard the state of `added` after a commit of version 1.
+  // If this were renumbered as version 1, its commits would make the running workers discard the state of `added`.
   expect(await start('first', 'added')).toMatchObject({ version: 2, history: { since: { added: 2 } } })
 })
