@@ -25,7 +25,10 @@ export interface EventOptions {
   /** The schema of the `source` field, from `sourceSchema`. */
   readonly source: Schema
   readonly log: Logger
-  /** Decides whether a change that cannot be converted is skipped. Without a task, none is. */
+  /**
+   * The task context, which decides whether to skip a change that cannot be converted. Without it, no change is
+   * skipped.
+   */
   readonly context?: Pick<SourceContext<unknown>, 'reject'>
 }
 
@@ -72,8 +75,8 @@ export class ChangeEvents {
   }
 
   /**
-   * Starts a transaction. Also pass in the changes that were delivered before a restart, because `provide.transaction.metadata` numbers them.
-   * Returns the record for the transaction topic, if any.
+   * Starts a transaction, and returns its record for the transaction topic, if any. After a restart, the caller must
+   * also pass in the changes that were already delivered, because `provide.transaction.metadata` numbers all changes.
    */
   begin(start: TransactionStart): readonly SourceRecord[] {
     const { transactions } = this.settings
@@ -100,7 +103,7 @@ export class ChangeEvents {
     { path, events, rows, errors = [], isRemoval = false }: ClosedWindow,
     { source, sourcePartition, offsetWith }: WindowPosition,
   ): Generator<SourceRecord, void, void> {
-    // Before the rows, so that no offset passes a row that fails the task.
+    // Report errors before emitting any row, so that the offset never moves past a row that fails the task.
     for (const error of errors) this.failed(error, { sourcePartition, sourceOffset: { table: path.join('.') } })
     for (const { row, progress } of rows) {
       const sourceOffset = offsetWith(progress)
@@ -128,7 +131,7 @@ export interface WindowPosition {
   /** The `source` field of the records. */
   readonly source: Row
   readonly sourcePartition: SourceMap
-  /** The offset of a row, with the progress of the snapshot after it. */
+  /** Builds a row's source offset from the snapshot's progress after that row. */
   readonly offsetWith: (progress: SourceMap) => SourceMap
 }
 

@@ -27,7 +27,7 @@ export class ChunkRows {
     }
   }
 
-  /** The result of a query for at most `size` rows. Null if it had none. */
+  /** Returns the collected result of a query for at most `size` rows, or null if it found none. */
   page(size: number): ChunkPage | null {
     const { rows, errors, lastKey } = this
     return lastKey && { rows, errors, lastKey, isLast: !this.isTruncated && rows.length + errors.length < size }

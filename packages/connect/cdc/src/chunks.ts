@@ -20,7 +20,7 @@ export interface ChunkSource {
   readChunk(request: ChunkRequest): Promise<Chunk | null>
 }
 
-/** The table is locked. It is retried later, because waiting for it would block streaming. */
+/** Thrown when a table is locked. The read is retried later, because waiting for the lock would block streaming. */
 export class TableLocked extends Error {}
 
 export interface ChunkOptions {
@@ -68,7 +68,8 @@ async function readWindow(snapshot: IncrementalSnapshot, source: ChunkSource, co
       else snapshot.fill(id, chunk)
     }
   } catch (error) {
-    // This only keeps the signaling table small, and the user may lack the privilege. The next statement detects a lost connection.
+    // Ignore a failed delete: it only keeps the signaling table small, and the user may lack the privilege. A lost
+    // connection shows at the next statement.
     if (error instanceof TableLocked) await source.deleteSignal(`${id}-open`).catch(() => undefined)
     throw error
   }

@@ -9,7 +9,7 @@ export type ValueMapper = (value: unknown) => unknown
 
 export interface MappedColumn {
   readonly schema: Schema
-  /** If absent, the value is unchanged. */
+  /** Transforms the column's values. If absent, they pass through unchanged. */
   readonly change?: ValueMapper
 }
 
@@ -66,13 +66,16 @@ export class ColumnRules {
       : { schema, change: (value) => (this.isAvailable(value) ? change(value) : value) }
   }
 
-  /** A truncated or hashed placeholder would look like a real value, and sinks would store it. */
+  /**
+   * Whether a value is real, not the "unavailable" placeholder. The placeholder must not be truncated or hashed: it
+   * would then look like a real value, and sinks would store it.
+   */
   private isAvailable(value: unknown): boolean {
     return value !== this.placeholder && !isUnavailable(value)
   }
 }
 
-/** A type is written as DATABASE.TYPE for MySQL, and also as SCHEMA.TABLE.TYPE for PostgreSQL. */
+/** Returns the qualified name of a column's type: DATABASE.TYPE for MySQL, and SCHEMA.TYPE for PostgreSQL. */
 function typePath(column: string, type: string): string {
   return [...column.split('.').slice(0, -2), type].join('.')
 }
@@ -108,14 +111,14 @@ function truncateRule(max: number): Rule['apply'] {
   }
 }
 
-/** The first code points, as databases count characters: an emoji is one, not two. */
+/** Truncates text to `max` code points. Databases count characters this way: an emoji is one, not two. */
 function takeCodePoints(text: string, max: number): string {
   let end = 0
   for (let count = 0; count < max && end < text.length; count++) end += (text.codePointAt(end) ?? 0) > 0xffff ? 2 : 1
   return text.slice(0, end)
 }
 
-/** The mask also hides whether the value is null. */
+/** Creates a rule that replaces every value with the mask, including null. */
 function maskRule(mask: string): Rule['apply'] {
   return ({ name, schema }) => {
     requireText(name, schema)
@@ -138,7 +141,10 @@ function hashRule(algorithm: string, salt: string, isSerialized: boolean): Rule[
   }
 }
 
-/** Debezium leaves such columns unmasked, so users find out only from the topic that the mask has no effect. */
+/**
+ * Throws if a masked column is not text. Debezium silently leaves such columns unmasked, which users notice only when
+ * the data is already in the topic.
+ */
 function requireText(name: string, schema: Schema): void {
   if (isText(schema)) return
   throw new Error(
@@ -166,7 +172,10 @@ function withParameters(schema: Schema, parameters: Readonly<Record<string, stri
 
 const UTF16_LIMIT = 0x1_00_00
 
-/** Debezium's v1 hashes digest the string as `ObjectOutputStream` serializes it: a header, the length, and CESU-8 with two bytes for NUL. */
+/**
+ * Serializes a string as Java's `ObjectOutputStream` does, which is the input of Debezium's v1 hashes. The format is a
+ * header, the length, and CESU-8 with two bytes for NUL.
+ */
 function javaSerialized(text: string): Buffer {
   const units = Array.from({ length: text.length }, (_, at) => text.charCodeAt(at))
   const bytes = Buffer.from(units.flatMap(bytesOfUnit))

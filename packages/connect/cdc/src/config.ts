@@ -1,13 +1,16 @@
 import type { ConfigKeys, ConfigOf } from '@millrace/connect'
 
-/** The override for one table has this key, followed by the table's name. */
+/** The prefix of the setting that overrides one table's snapshot query. The table name follows it. */
 export const SELECT_OVERRIDES = 'snapshot.select.statement.overrides.'
 
-/** A Debezium setting that has no effect. A single warning lists those that are set. */
+/** Declares a Debezium setting that is accepted but has no effect. One warning lists all such settings in use. */
 export const ignored = (doc: string) =>
   ({ type: 'STRING', default: null, ignored: true, importance: 'LOW', doc }) as const
 
-/** The Debezium settings that control which changes are captured and the format of their records. A connector spreads them into its own. */
+/**
+ * The Debezium settings that control which changes are captured and how their records are formatted. Each CDC connector
+ * includes them in its own settings.
+ */
 export const EVENT_KEYS = {
   'topic.prefix': {
     type: 'STRING',

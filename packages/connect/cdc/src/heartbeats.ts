@@ -19,7 +19,7 @@ export class Heartbeats {
       [config['topic.heartbeat.prefix'], this.serverName].join(config['topic.delimiter'])
   }
 
-  /** A heartbeat, if the interval has passed since the last one. */
+  /** Returns a heartbeat record if the heartbeat interval has elapsed. */
   next({ sourcePartition, sourceOffset }: SourcePosition): readonly SourceRecord[] {
     const now = Date.now()
     if (this.intervalMs === 0 || !hasElapsed(this.lastMs + this.intervalMs, this.intervalMs)) return []

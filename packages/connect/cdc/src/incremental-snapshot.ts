@@ -14,21 +14,27 @@ export interface Chunk {
   /** The columns that identify a row in change events. */
   readonly identity: readonly string[]
   readonly rows: readonly { readonly key: RowKey; readonly row: Row }[]
-  /** One for each row that failed to convert. They take effect when the window closes, so a discarded chunk counts nothing, and a signal can still stop the snapshot. */
+  /**
+   * The errors of rows that failed to convert. They are handled only when the window closes, so that the errors of a
+   * discarded chunk are not counted and a signal can still stop the snapshot.
+   */
   readonly errors?: readonly unknown[]
-  /** The last key that was read, if `rows` can omit rows that failed to convert. */
+  /** The last key that was read. Needed when `rows` may omit rows that failed to convert. */
   readonly lastKey?: RowKey
   /** The maximum key of the table when its first chunk was read. Later rows arrive as changes. */
   readonly until: RowKey
   /** Describes the sort columns. If the request had a different order, the table starts over with this chunk. */
   readonly order?: string
-  /** No rows are left after these. */
+  /** Whether this is the table's last chunk. */
   readonly isLast: boolean
-  /** Whether the rows may miss the changes of a logged transaction. Not needed if transactions become visible in log order. */
+  /**
+   * Whether the rows may lack the changes of a transaction that is already in the log. Databases that make transactions
+   * visible in log order can omit this.
+   */
   readonly mayMiss?: (transaction: number) => boolean
 }
 
-/** The chunk to read next: the first rows of a table after one key, up to another. */
+/** The chunk to read next: the first rows of a table with keys greater than `after`, up to `until`. */
 export interface ChunkRequest {
   readonly table: TableToRead
   readonly after: RowKey | null
@@ -41,9 +47,9 @@ export interface ChunkRequest {
 
 /** The rows of a closed window, without those that changed while it was open. */
 export interface ClosedWindow extends Pick<Chunk, 'path' | 'events' | 'errors'> {
-  /** The rows are keys that the table does not contain. */
+  /** Whether the rows are keys to delete from the topic, because the table does not contain them. */
   readonly isRemoval?: boolean
-  /** `progress` belongs in the row's offset. */
+  /** The rows, each with the snapshot progress to store in its record's offset. */
   readonly rows: readonly { readonly row: Row; readonly progress: SourceMap }[]
 }
 
@@ -53,12 +59,12 @@ interface ChangedRow {
   readonly after: Row | null
   /** The columns that the log omits because the update did not change them. */
   readonly unavailableIn?: (row: Row) => readonly string[]
-  /** The change has no record, because a setting skips it. */
+  /** Whether the configuration skips this change, so that it produces no record. */
   readonly isSkipped?: boolean
 }
 
 interface State {
-  /** The first one is being read. */
+  /** The tables left to read, starting with the current table. */
   readonly tables: readonly TableToRead[]
   readonly after: RowKey | null
   readonly until: RowKey | null
@@ -69,14 +75,17 @@ interface State {
 interface Window {
   readonly id: string
   readonly chunk: Chunk
-  /** Keyed by the values that identify a row in change events. */
+  /** The chunk's rows, keyed by the values that identify a row in change events. */
   readonly rows: Map<string, Chunk['rows'][number]>
   isOpen: boolean
 }
 
 const IDLE: State = { tables: [], after: null, until: null, isPaused: false }
 const NOTHING: SourceMap = Object.freeze({})
-/** How many recent transactions are checked. Fewer than that can be logged and still invisible to other sessions. */
+/**
+ * How many recent transactions are checked for visibility. This exceeds the number of transactions that can be in the
+ * log but not yet visible to other sessions.
+ */
 const RECENT_TRANSACTIONS = 10_000
 const NO_WATERMARKS_MS = 5_000
 
@@ -103,26 +112,29 @@ export class IncrementalSnapshot {
   /** A ring buffer of the most recent transactions in the log. */
   private readonly transactions: number[] = []
   private transactionCount = 0
-  /** The last chunk was read before all logged transactions were visible. The next one should back off briefly. */
+  /**
+   * Whether the last chunk was read before all logged transactions were visible. If so, the next read should back off
+   * briefly.
+   */
   wasTooEarly = false
   /** When the next chunk may be read, in milliseconds of `performance.now()`. */
   notBefore = 0
   private cached: { readonly state: State; readonly fields: SourceMap } = { state: IDLE, fields: NOTHING }
 
-  /** Resumes from an offset of this connector, or from one of Debezium, in which case the current table starts over. */
+  /** Resumes from a stored offset. If Debezium wrote the offset, the current table starts over. */
   constructor(offset: SourceMap, log: Logger) {
     this.state = parseState(offset)
     this.log = log
     this.removals = new Removals(log)
   }
 
-  /** The current offset fields, from which a restart resumes; none if there is nothing to read. */
+  /** The offset fields from which a restart resumes the snapshot. Empty if there is nothing to read. */
   get progress(): SourceMap {
     if (this.cached.state !== this.state) this.cached = { state: this.state, fields: toOffsetFields(this.state) }
     return this.cached.fields
   }
 
-  /** What to read; null while a chunk waits for its watermarks, and when there is nothing to do. */
+  /** The next chunk to read. Null if there is nothing to do, or if a chunk is waiting for its watermarks. */
   get request(): ChunkRequest | null {
     const { tables, isPaused, ...range } = this.state
     const [table] = tables
@@ -134,12 +146,12 @@ export class IncrementalSnapshot {
     return this.state.tables[0]?.name ?? null
   }
 
-  /** The id of the watermarks that a chunk waits for. */
+  /** The watermark ID that the current chunk is waiting for, or null if no chunk is waiting. */
   get pendingWindowId(): string | null {
     return this.window?.id ?? null
   }
 
-  /** The log has advanced without the chunk's watermarks. The chunk is retried later. */
+  /** Discards the current chunk because its watermarks did not appear in the log. It is read again later. */
   missWatermarks(): void {
     this.window = null
     this.notBefore = performance.now() + NO_WATERMARKS_MS
@@ -164,18 +176,24 @@ export class IncrementalSnapshot {
     this.removeTables((one) => one === name)
   }
 
-  /** Accepts a chunk that includes all changes so far, without watermarks. Rows that change before `closeWindow` are dropped. */
+  /**
+   * Opens a window without watermarks, for a chunk that already reflects all changes so far. Rows that change before
+   * `closeWindow` are dropped.
+   */
   openWindow(chunk: Chunk): void {
     this.fill('', chunk)
     this.open(this.window as Window)
   }
 
-  /** Null if no chunk waits. */
+  /** Closes the window and returns its remaining rows, or null if no chunk is waiting. */
   closeWindow(): ClosedWindow | null {
     return this.window === null ? null : this.close(this.window)
   }
 
-  /** Handles a signal. `known` are the captured tables, which only `execute-snapshot` needs. If it closes a window, returns the rows to write before it. */
+  /**
+   * Handles a signal. If the signal closes a window, returns the rows to write before it. `known` lists the captured
+   * tables, for signals that name tables.
+   */
   signal(signal: Signal, known: readonly string[]): ClosedWindow | null {
     try {
       return Removals.handles(signal) ? this.remove(signal, known) : this.applySignal(signal, known)
@@ -185,7 +203,7 @@ export class IncrementalSnapshot {
     }
   }
 
-  /** A chunk was read after the watermark `ID-open` was written. */
+  /** Stores a chunk that was read after the low watermark (`ID-open`) was written. */
   fill(id: string, chunk: Chunk): void {
     const rows = new Map(chunk.rows.map((one) => [rowIdentity(one.row, chunk.identity) ?? one.key.join('\n'), one]))
     this.window = { id, chunk, rows, isOpen: false }
@@ -194,24 +212,24 @@ export class IncrementalSnapshot {
     this.state = { ...this.state, after, until, ...(order !== undefined && { order }) }
   }
 
-  /** The current table has no more rows, or cannot be read. */
+  /** Moves on to the next table, because the current one has no more rows or cannot be read. */
   skip(): void {
     this.window = null
     const { tables, isPaused } = this.state
     this.state = tables.length < 2 ? IDLE : { ...IDLE, tables: tables.slice(1), isPaused }
   }
 
-  /** A transaction begins in the log. */
+  /** Called when a transaction begins in the log. */
   begin(transaction: number): void {
     this.transactions[this.transactionCount++ % RECENT_TRANSACTIONS] = transaction
   }
 
-  /** A row was changed, or its table truncated. */
+  /** Called when the log reports a row change or a table truncation. */
   change(path: Table['path'], operation: Operation, { before, after, unavailableIn, isSkipped }: ChangedRow): void {
     this.removals.onRowWritten(path, after)
     const { window } = this
     if (window === null || !window.isOpen || !isSame(window.chunk.path, path)) return
-    // A change without a record cannot supersede the snapshot row.
+    // A skipped change produces no record, so it cannot replace the snapshot row.
     if (isSkipped === true && after !== null) return
     if (operation === 't') window.rows.clear()
     const [former, name] = [before, after].map((row) => (row === null ? null : rowIdentity(row, window.chunk.identity)))
@@ -220,18 +238,18 @@ export class IncrementalSnapshot {
     const read = window.rows.get(name)
     const lacking = unavailableIn?.(after) ?? []
     if (read === undefined || lacking.length === 0 || operation !== 'u') return void window.rows.delete(name)
-    // Only the chunk has these values, so its row stays, with the newer values of the other columns.
+    // The change omits values that only the chunk has, so keep the snapshot row and update its other columns.
     const kept = Object.fromEntries(lacking.map((column) => [column, read.row[column]]))
     window.rows.set(name, { key: read.key, row: { ...after, ...kept } })
   }
 
-  /** A table's columns may have changed. Rows that were read before are read again. */
+  /** Called when a table's columns may have changed. A pending chunk of that table is read again. */
   onTableAltered(path: Table['path']): void {
     this.removals.onTableAltered(path)
     if (this.window !== null && isSame(this.window.chunk.path, path)) this.window = null
   }
 
-  /** Both the columns and the rows of a table may have changed. */
+  /** Called when both the columns and the rows of a table may have changed. */
   onTableReplaced(path: Table['path']): void {
     this.removals.onTableReplaced(path)
     this.onTableAltered(path)
@@ -274,7 +292,7 @@ export class IncrementalSnapshot {
     const { tables: wanted, missing } = tablesToRead(signal, known)
     if (missing.length > 0)
       this.log.warn({ signal: signal.id, missing }, 'a signal names tables that the connector does not capture')
-    // A signal may be replayed after a restart.
+    // A signal may be replayed after a restart, so skip the tables that it has already queued.
     const added = wanted.filter(({ name }) => !tables.some((one) => one.name === name && one.signal === signal.id))
     this.state = { ...this.state, tables: [...tables, ...added] }
     this.log.info({ signal: signal.id, tables: added.map(({ name }) => name) }, 'an incremental snapshot was requested')
@@ -321,14 +339,17 @@ function isSame(one: Table['path'], other: Table['path']): boolean {
   return one[0] === other[0] && one[1] === other[1]
 }
 
-/** The identity of a row; null if the change does not contain it. */
+/** Returns a string that identifies the row, or null if the change lacks the identity columns. */
 function rowIdentity(row: Row, identity: readonly string[]): string | null {
   const values = identity.map((name) => row[name])
   if (values.length === 0 || values.includes(undefined)) return null
   return JSON.stringify(values, (_name, value: unknown) => (typeof value === 'bigint' ? String(value) : value))
 }
 
-/** Debezium's field names, plus our own for the keys, which it stores as serialized Java objects. */
+/**
+ * The names of the offset fields. They match Debezium's, except for the row keys, which Debezium stores as serialized
+ * Java objects.
+ */
 const TABLES = 'incremental_snapshot_collections'
 const AFTER = 'incremental_snapshot_after'
 const UNTIL = 'incremental_snapshot_until'
@@ -352,7 +373,7 @@ function toOffsetFields({ tables, after, until, order, isPaused }: State): Sourc
   }
 }
 
-/** The fields of an offset that `progress` has written. */
+/** Extracts the incremental snapshot's progress fields from an offset. */
 export function progressFields(offset: SourceMap): SourceMap {
   const fields = Object.entries(offset).filter(([name]) => [TABLES, AFTER, UNTIL, ORDER, PAUSED].includes(name))
   return fields.length === 0 ? NOTHING : Object.fromEntries(fields)

@@ -12,7 +12,7 @@ export type NameLister<Kind extends string> = (kind: Kind, max: number) => Promi
 
 interface MissingTablesDeps<Kind extends string> {
   readonly config: Readonly<Record<string, unknown>>
-  /** The settings with regular expressions, by the kind of names that they match. */
+  /** The settings that contain regular expressions, grouped by the kind of name that they match. */
   readonly lists: Readonly<Record<Kind | 'table', readonly string[]>>
   /** The fully qualified name of the signaling table. Without this table, no signals are processed. */
   readonly signals: string | null
@@ -33,7 +33,7 @@ export class MissingTables<Kind extends string> {
     return Date.now() >= this.nextMs
   }
 
-  /** A suffix for the task status; empty if all entries match. */
+  /** Returns a suffix for the task status that lists the unmatched entries. Empty if all entries match. */
   async status(listNames: NameLister<Kind | 'table'>): Promise<string> {
     if (!this.isDue) return this.text
     const startMs = Date.now()

@@ -53,19 +53,19 @@ export function createFilter(included: readonly string[], excluded: readonly str
   return (name) => !isExcluded(name)
 }
 
-/** A valid Kafka topic name: illegal characters become `_`. */
+/** Converts a name to a valid Kafka topic name, replacing illegal characters with `_`. */
 export function topicName(name: string): string {
   return name.replaceAll(/[^\w.-]/g, '_').slice(0, 249)
 }
 
 type Adjustment = EventConfig['schema.name.adjustment.mode']
 
-/** Replaces what Avro does not allow in the name of a schema, as Debezium does. */
+/** Replaces the characters that Avro does not allow in a schema name, as Debezium does. */
 export function adjustSchemaName(name: string, mode: Adjustment): string {
   return adjustName(name, mode, '.')
 }
 
-/** Replaces what Avro does not allow in the name of a field, as Debezium does. */
+/** Replaces the characters that Avro does not allow in a field name, as Debezium does. */
 export function adjustFieldName(name: string, mode: Adjustment): string {
   return adjustName(name, mode, '')
 }

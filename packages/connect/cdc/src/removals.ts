@@ -3,11 +3,14 @@ import type { Signal } from './signals.ts'
 import type { TableEvents } from './table-events.ts'
 import type { Row, Table } from './types.ts'
 
-/** With the data `{ "table": NAME, "columns": [KEY…] }`. Its id names the watch. */
+/**
+ * The signal that starts watching a table for changed keys. Its ID becomes the watch ID, and its data is
+ * `{ "table": NAME, "columns": [KEY…] }`.
+ */
 export const WATCH_KEYS = 'watch-keys'
-/** With the data `{ "watch": ID, "keys": [[VALUE…]…] }`. */
+/** The signal that removes keys from the topic. Its data is `{ "watch": ID, "keys": [[VALUE…]…] }`. */
 export const REMOVE_KEYS = 'remove-keys'
-/** With the data `{ "watch": ID }`. */
+/** The signal that ends a watch. Its data is `{ "watch": ID }`. */
 export const END_WATCH = 'end-watch'
 
 /** Whether a signal needs the names of the captured tables. */
@@ -33,8 +36,11 @@ interface Watch {
 const MAX_CHANGED = 200_000
 
 /**
- * Removes keys from a topic that its table does not contain, as requested by a repair. A key that changed since the watch began is kept. The watch is not stored
- * in offsets: after a restart, and whenever it is in doubt, nothing is removed and the repair retries.
+ * Deletes keys that are in a topic but not in its source table, as requested by a repair. The repair first starts a
+ * watch on the table, and keys that change after that are kept.
+ *
+ * The watch is not stored in offsets. After a restart, or if the watch may have missed changes, nothing is removed and
+ * the repair retries.
  */
 export class Removals {
   private readonly log: Logger
@@ -48,7 +54,10 @@ export class Removals {
     return type === WATCH_KEYS || type === REMOVE_KEYS || type === END_WATCH
   }
 
-  /** Returns the keys to remove, as rows. Throws with the reason if it cannot. `known` are the captured tables. */
+  /**
+   * Handles a removal signal and returns the keys to remove, as rows. Throws if the signal cannot be applied. `known`
+   * lists the captured tables.
+   */
   signal(
     { id, type, data }: Signal,
     known: readonly string[],
@@ -56,7 +65,7 @@ export class Removals {
     const body = parseExactly(data ?? '') as Pick<Watch, 'table' | 'columns'> & { watch: string; keys: unknown[][] }
     if (type === WATCH_KEYS) {
       if (typeof body.table !== 'string' || !Array.isArray(body.columns)) throw new Error('it names no table and key')
-      // Connectors may share the signaling table.
+      // Connectors may share the signaling table, so the signal may be meant for another connector.
       if (!known.includes(body.table)) throw new Error(`the connector does not capture ${body.table}`)
       this.watch = { id, table: body.table, columns: body.columns, changed: new Set(), described: null }
     }
@@ -84,7 +93,7 @@ export class Removals {
     }
   }
 
-  /** A row was inserted or updated. */
+  /** Called when a row was inserted or updated. */
   onRowWritten(path: Table['path'], row: Row | null): void {
     const { watch } = this
     if (watch === null || row === null || watch.table !== path.join('.')) return
@@ -92,18 +101,24 @@ export class Removals {
     if (watch.changed.size > MAX_CHANGED || watch.columns.some((name) => row[name] === undefined)) this.watch = null
   }
 
-  /** The table's columns may have changed. */
+  /** Called when the table's columns may have changed. */
   onTableAltered(path: Table['path']): void {
     if (this.watch?.table === path.join('.')) this.watch.described = null
   }
 
-  /** The table may have been replaced. The new table's rows are not in the log, so its keys are unknown. */
+  /**
+   * Ends the watch because the table may have been replaced. The new table's rows are not in the log, so its keys are
+   * unknown.
+   */
   onTableReplaced(path: Table['path']): void {
     if (this.watch?.table === path.join('.')) this.watch = null
   }
 }
 
-/** Different keys may collide, which only keeps a key. Equal keys always get the same name. */
+/**
+ * Returns a string that is the same for equal keys. Different keys may collide, which is safe: it only prevents a
+ * removal.
+ */
 function rowIdentity(row: Row, columns: readonly string[]): string {
   return columns.map((name) => formatValue(row[name])).join()
 }

@@ -3,13 +3,12 @@ import { DECIMAL, type Schema, unscaledText } from '@millrace/connect'
 import type { ValueMapper } from './column-rules.ts'
 import type { Row } from './types.ts'
 
-/** A captured column. */
 export interface CapturedColumn {
   readonly column: string
-  /** Its name in the record. */
+  /** The column's field name in the record. */
   readonly field: string
   readonly schema: Schema
-  /** Of a decimal number. */
+  /** The scale, for a decimal column. */
   readonly scale?: number
   readonly change?: ValueMapper
 }
@@ -25,7 +24,7 @@ function isPlain({ column, field, change }: CapturedColumn): boolean {
   return column === field && change === undefined
 }
 
-/** Whether the log had all columns. The before image may have only the key columns. */
+/** Whether the row has all captured columns. A before image may have only the key columns. */
 function isComplete(row: Row, captured: readonly CapturedColumn[]): boolean {
   for (const { column } of captured) if (row[column] === undefined) return false
   return true

@@ -6,7 +6,7 @@ import type { Operation, Row, Table } from './types.ts'
 export interface Signal {
   readonly id: string
   readonly type: string
-  /** JSON, where the type needs it. */
+  /** The signal's arguments as JSON, if its type takes any. */
   readonly data: string | null
 }
 
@@ -15,19 +15,19 @@ export const WINDOW_CLOSE = 'snapshot-window-close'
 
 /** A table that a signal requests a snapshot of. */
 export interface TableToRead {
-  /** Such as `public.orders`. */
+  /** The qualified table name, such as `public.orders`. */
   readonly name: string
   /** An SQL condition that filters the rows. */
   readonly filter: string | null
   /** The column to sort the rows by, instead of the table's key. */
   readonly surrogateKey: string | null
-  /** The id of the signal. */
+  /** The ID of the signal that requested the snapshot. */
   readonly signal: string | null
 }
 
 /** The signaling table, whose new rows are commands to the connector. */
 export class SignalTable {
-  /** Null if signals are disabled. */
+  /** The table's qualified name, or null if signals are disabled. */
   readonly path: Table['path'] | null
   private readonly endsByDeletion: boolean
 
@@ -47,13 +47,16 @@ export class SignalTable {
     return this.path !== null && path[0] === this.path[0] && path[1] === this.path[1]
   }
 
-  /** The signal in a change of the table, or null. With the `insert_delete` strategy, a window closes when the row that opened it is deleted. */
+  /**
+   * Extracts the signal from a change to the signaling table, or returns null. With the `insert_delete` strategy,
+   * deleting the row that opened a window closes that window.
+   */
   parseSignal(
     operation: Operation,
     { before, after }: { readonly before: Row | null; readonly after: Row | null },
   ): Signal | null {
     const row = Object.values((operation === 'c' ? after : before) ?? {})
-    // Numbers are strings of digits here.
+    // Numeric columns are accepted, and converted to strings.
     const [id, type, data] = row.map((value) => (typeof value === 'number' ? String(value) : value))
     if (row.length !== 3 || typeof id !== 'string') return null
     const isSignal = operation === 'c' && typeof type === 'string'
@@ -96,7 +99,10 @@ function namesTable(names: readonly string[], table: string): boolean {
   return names.some((name) => name.trim() === table || compilePattern(name)(table))
 }
 
-/** The captured tables that an `execute-snapshot` signal requests, and the names that match none. Throws with the reason if it is invalid. */
+/**
+ * Returns the captured tables that an `execute-snapshot` signal requests, and the requested names that match no table.
+ * Throws if the signal is invalid.
+ */
 export function tablesToRead(
   signal: Signal,
   known: readonly string[],
@@ -114,7 +120,7 @@ export function tablesToRead(
   return { tables, missing: names.filter((_, at) => found[at]?.length === 0) }
 }
 
-/** Whether a `stop-snapshot` signal applies to a table. Throws with the reason if it is invalid. */
+/** Returns a predicate for the tables that a `stop-snapshot` signal applies to. Throws if the signal is invalid. */
 export function stoppedTables(signal: Signal): (table: string) => boolean {
   const { 'data-collections': names = [] } = parseSnapshotData(signal)
   return (table) => names.length === 0 || namesTable(names, table)

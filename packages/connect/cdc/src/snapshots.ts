@@ -28,7 +28,10 @@ export function inSnapshotOrder<One extends Pick<Table, 'path'>>(
   return tables.toSorted((one, other) => rank(one.path.join('.')) - rank(other.path.join('.')))
 }
 
-/** With `transaction.boundary=connector`, each batch of a snapshot is a transaction of its own in the topics: a snapshot may be as large as the database. */
+/**
+ * Makes a snapshot batch its own Kafka transaction, for `transaction.boundary=connector`. A whole snapshot may be as
+ * large as the database, which is too much for one transaction.
+ */
 export function asTransaction(batch: readonly SourceItem[]): readonly SourceItem[] {
   const last = batch.at(-1)
   return last === undefined ? [] : [...batch.slice(0, -1), { ...last, endsTransaction: true }]
@@ -37,7 +40,7 @@ export function asTransaction(batch: readonly SourceItem[]): readonly SourceItem
 interface HeldRow<From> {
   readonly table: From
   readonly row: Row
-  /** It is the first row of its table. */
+  /** Whether this is the first row of its table. */
   readonly isFirst: boolean
 }
 
@@ -55,7 +58,7 @@ export class MarkedRows<From> {
   count = 0
   private held: HeldRow<From> | null = null
 
-  /** Takes the next row, and returns the one before. */
+  /** Accepts the next row, and returns the previous row with its marker. */
   next(table: From, row: Row): MarkedRow<From> | null {
     const { held } = this
     const isFirst = held?.table !== table
@@ -65,7 +68,7 @@ export class MarkedRows<From> {
     return { table: held.table, row: held.row, mark: isFirstOfAll ? 'first' : snapshotMarker(held.isFirst, isFirst) }
   }
 
-  /** The last row of all; null if there was none. */
+  /** Returns the last row of the snapshot, or null if the snapshot was empty. */
   end(): MarkedRow<From> | null {
     const { held } = this
     this.held = null

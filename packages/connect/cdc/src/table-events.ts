@@ -96,7 +96,10 @@ export class TableEvents {
     this.required = captured.filter(({ schema }) => schema.optional !== true).map(({ column }) => column)
   }
 
-  /** The catalog may report a column as NOT NULL although it was null when the row was written. */
+  /**
+   * Makes the columns that are null in this row optional. The catalog may report a column as NOT NULL although it was
+   * null when the row was written.
+   */
   private allowNulls(row: Row | null): void {
     if (row === null) return
     for (const column of this.required)
@@ -129,7 +132,7 @@ export class TableEvents {
     )
   }
 
-  /** A before image without the key columns means that the key is unchanged. */
+  /** Whether an update changed the key. If the before image lacks the key columns, the key is unchanged. */
   private hasNewKey(before: Row, after: Row | null): boolean {
     for (const { column } of this.capturedKey) {
       const old = before[column]
@@ -172,7 +175,7 @@ export class TableEvents {
       before: before === null ? null : this.buildRow(before),
       after: after === null ? null : this.buildRow(after),
       source,
-      // Rows of an incremental snapshot come within a transaction to which they do not belong.
+      // Incremental snapshot rows are emitted during an unrelated transaction, so they get no transaction block.
       transaction: operation === 'r' ? null : (settings.transactions?.next(this.name) ?? null),
       op: operation,
       ts_ms: now.ts_ms,
@@ -192,7 +195,7 @@ function toFields(captured: readonly CapturedColumn[]): { readonly name: string;
   return captured.map(({ field, schema }) => ({ name: field, schema }))
 }
 
-/** The processing timestamp of records. Those of the same millisecond share it. */
+/** Provides the processing timestamps of records. Records from the same millisecond share one object. */
 export class Clock {
   private last: Time = { ts_ms: 0, ts_us: 0, ts_ns: 0n }
 

@@ -5,7 +5,10 @@ export type SourceItem = SourceRecord | SourcePosition
 
 /** A table's structure at one log position. A connector creates a new object when the structure changes. */
 export interface Table {
-  /** Its qualified name: schema and table in PostgreSQL, database and table in MySQL. These follow the prefix in the topic name. */
+  /**
+   * The qualified name: schema and table in PostgreSQL, database and table in MySQL. The topic name is the prefix
+   * followed by these parts.
+   */
   readonly path: readonly [string, string]
   readonly columns: readonly Column[]
   /** The names of the columns that identify a row, in the order of the key; empty if there are none. */
@@ -38,11 +41,11 @@ export interface Change extends SourcePosition {
   readonly operation: Operation
   readonly before: Row | null
   readonly after: Row | null
-  /** Where and when the change happened, by field of the connector's source schema. */
+  /** Where and when the change happened: the values for the connector's `source` schema. */
   readonly source: Row
   /**
-   * The offset before this change. A change that produces several records has it in all but the last one, so that a restart between them replays the
-   * change instead of losing a part.
+   * The offset before this change. If a change produces several records, all but the last carry this offset, so that a
+   * restart between them replays the whole change.
    */
   readonly previousOffset: SourceMap
 }

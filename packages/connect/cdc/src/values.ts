@@ -24,7 +24,10 @@ const VARIABLE_SCALE: Schema = Object.freeze({
   ],
 } satisfies Schema)
 
-/** Decimals, given as text. Without a column scale, each value has its own. Throws for `NaN` and infinity in `precise` mode, which cannot represent them. */
+/**
+ * Converts decimals that are given as text. If the column has no fixed scale, each value carries its own. In `precise`
+ * mode, `NaN` and infinity cannot be represented and throw.
+ */
 export function decimalType(
   mode: EventConfig['decimal.handling.mode'],
   column: { readonly precision?: number; readonly scale?: number },
@@ -48,12 +51,12 @@ function requireFinite(text: string): string {
 
 function toVariableScale(text: string): { readonly scale: number; readonly value: Uint8Array } {
   const point = text.indexOf('.')
-  // Debezium writes a zero without digits after the point, whatever the database shows.
+  // Debezium writes zero with scale 0, even if the database shows fractional digits.
   const scale = point < 0 || !/[1-9]/.test(text) ? 0 : text.length - point - 1
   return { scale, value: decimalBytes(text, scale) }
 }
 
-/** Binary values. */
+/** Converts binary values according to `binary.handling.mode`. */
 export function binaryType(mode: EventConfig['binary.handling.mode']): ValueType<Uint8Array> {
   if (mode === 'bytes') return { schema: Object.freeze({ type: 'bytes' }), convert: (bytes) => bytes }
   const encoding = mode === 'base64-url-safe' ? 'base64url' : mode
@@ -69,7 +72,7 @@ type TimeMode = EventConfig['time.precision.mode']
 const DEBEZIUM = 'io.debezium.time'
 const DAY_MS = 86_400_000
 
-/** Dates, given as days since the epoch. */
+/** Converts dates that are given as days since the epoch. */
 export function dateType(mode: TimeMode): ValueType<number> {
   if (mode === 'connect') return { schema: logical('int32', DATE), convert: (days) => days }
   if (mode !== 'isostring') return { schema: logical('int32', `${DEBEZIUM}.Date`), convert: (days) => days }
@@ -88,7 +91,10 @@ export function timeType(mode: TimeMode, digits: number): ValueType<number> {
   return { schema: logical('int64', `${DEBEZIUM}.MicroTime`), convert: (micros) => micros }
 }
 
-/** Timestamps without a time zone, given as microseconds since the epoch: a `bigint` beyond the safe integers. */
+/**
+ * Converts timestamps without a time zone. The input is in microseconds since the epoch, and is a `bigint` if it
+ * exceeds the safe integer range.
+ */
 export function timestampType(mode: TimeMode, digits: number): ValueType<number | bigint> {
   if (mode === 'isostring')
     return { schema: logical('string', `${DEBEZIUM}.IsoTimestamp`), convert: (micros) => `${isoTimestamp(micros)}Z` }
@@ -108,7 +114,7 @@ export function timestampType(mode: TimeMode, digits: number): ValueType<number 
   }
 }
 
-/** A `number` if it is a safe integer. */
+/** Converts a `bigint` to a `number` if it is a safe integer. */
 export function narrowInteger(value: bigint): number | bigint {
   const number = Number(value)
   return Number.isSafeInteger(number) ? number : value
@@ -116,7 +122,7 @@ export function narrowInteger(value: bigint): number | bigint {
 
 const LONG = 2n ** 63n
 
-/** Clamps to 64 bits: databases support timestamps further from the epoch. */
+/** Clamps a value to 64 bits, because databases support timestamps beyond that range. */
 function withinLong(value: bigint): bigint {
   return value >= LONG ? LONG - 1n : value < -LONG ? -LONG : value
 }
@@ -125,7 +131,10 @@ function floorDiv(value: bigint, by: bigint): bigint {
   return (value - (((value % by) + by) % by)) / by
 }
 
-/** An ISO 8601 date, where a year 0 exists. `Date` ends at the year 275760, PostgreSQL later. The calendar repeats every 400 years. */
+/**
+ * Formats an ISO 8601 date (that calendar has a year 0). PostgreSQL supports years beyond 275760, the limit of `Date`,
+ * so this relies on the calendar repeating every 400 years.
+ */
 function isoDate(days: number): string {
   const eras = Math.floor(days / ERA_DAYS)
   const date = new Date((days - eras * ERA_DAYS) * DAY_MS)
@@ -137,7 +146,7 @@ function isoDate(days: number): string {
 
 const ERA_DAYS = 146_097
 
-/** The fraction has as many digits as it needs. */
+/** Formats an ISO 8601 time of day, with only as many fractional digits as needed. */
 function isoTime(micros: number): string {
   const two = (value: number): string => String(Math.floor(value)).padStart(2, '0')
   const seconds = Math.floor(micros / 1_000_000)

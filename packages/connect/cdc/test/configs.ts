@@ -1,7 +1,7 @@
 import type { Properties } from '@millrace/connect'
 import { EVENT_KEYS, type EventConfig } from '../src/index.ts'
 
-/** The values of all keys. The worker reads them from text; this is enough of it for tests. */
+/** Parses the settings from text. This is a simplified version of the worker's parser. */
 export function parsed(properties: Properties): EventConfig {
   const values = Object.entries(EVENT_KEYS).map(([name, key]) => {
     const text = properties[name]

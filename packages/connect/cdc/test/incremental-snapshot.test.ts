@@ -20,11 +20,11 @@ const config = parsed({ 'topic.prefix': 'shop', 'signal.data.collection': 'publi
 const events = new ChangeEvents({ config, properties: {}, source: sourceSchema('postgresql', []), log })
 const TABLES = ['public.orders', 'public.items', 'public.empty']
 
-/** A database with the ids of the rows of each table, which hands over two at a time. */
+/** A fake database that holds the row IDs of each table and returns chunks of two rows. */
 class Rows implements ChunkSource {
   readonly signals: Signal[] = []
   readonly requests: ChunkRequest[] = []
-  /** Transactions whose changes the rows lack. */
+  /** The transactions whose changes are not yet visible to chunk reads. */
   readonly unseen = new Set<number>()
   private readonly tables: Readonly<Record<string, readonly number[]>>
 
@@ -73,7 +73,10 @@ function ordered(data: object, from: SourceMap = {}): IncrementalSnapshot {
   return snapshot
 }
 
-/** Reads a chunk and lets its watermarks come back. `between` runs while its window is open. Returns the ids of its rows, and their progress. */
+/**
+ * Reads a chunk and delivers its watermarks, running `between` while the window is open. Returns the IDs of the emitted
+ * rows, and their progress.
+ */
 async function window(
   snapshot: IncrementalSnapshot,
   rows: Rows,
@@ -148,7 +151,7 @@ describe('an incremental snapshot', () => {
     expect(await idsOf(snapshot, rows)).toEqual([])
     rows.unseen.delete(8)
     rows.unseen.add(9)
-    // The changes of this one come between the watermarks.
+    // This transaction's changes arrive between the watermarks.
     expect(await idsOf(snapshot, rows, () => snapshot.begin(9))).toEqual([1, 2])
   })
 

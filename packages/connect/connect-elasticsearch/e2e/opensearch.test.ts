@@ -1,4 +1,4 @@
-// The sink against a real OpenSearch. Each test has topics of its own.
+// Tests the sink against a real OpenSearch server. Each test uses its own topics.
 import {
   type Data,
   DATE,
@@ -95,7 +95,7 @@ describe.skipIf(!HAS_SERVERS)('the sink for Elasticsearch', () => {
       await using second = await run({}, { topics: { moved: { id: 'one', partitions: 4 } } })
       await second.put([record('moved', 'k', { n: 'new' }, { partition: 3, offset: 200, timestamp: 2_000_000 })])
       expect(await documents('moved')).toEqual({ k: { n: 'new' } })
-      // A task that is behind comes to the old partition only now.
+      // A lagging task reads this record from the old partition only after the newer value was stored.
       await second.put([record('moved', 'k', { n: 'late' }, { offset: 5_001, timestamp: 1_500_000 })])
       expect(await documents('moved')).toEqual({ k: { n: 'new' } })
       await second.put([
@@ -118,13 +118,13 @@ describe.skipIf(!HAS_SERVERS)('the sink for Elasticsearch', () => {
 
     it('keep the newer value when records are read again, and count them', async () => {
       await using sink = await run()
-      // The sink would choose timestamps if the server were slow to create the index.
+      // Create the index up front. If creation were slow, the sink would use timestamps as versions.
       await request('PUT', '/replayed', {
         mappings: { _meta: { document_versions: 'offsets of topic id-of-replayed with 1 partitions' } },
       })
       const first = record('replayed', 'k', { n: 1 }, { offset: 0, timestamp: 1_000 })
       await sink.put([first, record('replayed', 'k', { n: 2 }, { timestamp: 2_000 })])
-      // Records are read again only after the partition was given up.
+      // Close the sink first: records are redelivered only after their partition was revoked.
       await sink.close()
       await sink.put([first])
       expect(await documents('replayed')).toEqual({ k: { n: 2 } })

@@ -1,4 +1,4 @@
-// The sink in a worker of its own process, while the worker and the server are killed or refuse to write.
+// Runs the sink in a separate worker process, while the worker and the server are killed or writes are blocked.
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'

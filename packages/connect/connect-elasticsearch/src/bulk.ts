@@ -5,14 +5,13 @@ import type { Config } from './config.ts'
 import { type Document, rawNumber } from './document.ts'
 import { type SearchResponse, ClusterBusyError, failureReason, type SearchServer } from './search-server.ts'
 
-/** The outcome of a change. */
 export type Outcome =
   | { readonly kind: 'stored' }
   /** The document has a newer version, or is already in the data stream. The version is 0 if the server does not report it. */
   | { readonly kind: 'outdated'; readonly version: bigint }
   /** The server rejects this document. */
   | { readonly kind: 'refused'; readonly error: Error }
-  /** It must be retried. */
+  /** The server could not take the change now, so it must be retried. */
   | { readonly kind: 'busy'; readonly error: Error }
 
 interface Item {
@@ -20,7 +19,7 @@ interface Item {
   readonly error?: { readonly type: string; readonly reason: string; readonly caused_by?: { readonly reason?: string } }
 }
 
-/** A document as it was, without `_source` if it does not exist. */
+/** The result of reading a stored document. `_source` is absent if the document does not exist. */
 interface Found {
   readonly _source?: Document
   readonly error?: unknown
@@ -29,9 +28,12 @@ interface Found {
 type Line = readonly [change: Change, text: string]
 
 const STORED: Outcome = { kind: 'stored' }
-/** Transient states of an index. They say nothing about the document, although a closed index has the status code of a malformed one. */
+/**
+ * Errors caused by a transient state of the index, not by the document. They are matched by type, because a closed
+ * index returns the same status code as a malformed document.
+ */
 const INDEX_ERRORS = /^(cluster_block|index_not_found|index_closed)/
-/** More such states, which only their reasons distinguish from document errors. */
+/** Transient index errors that can be distinguished from document errors only by their reason text. */
 const SETUP_ERRORS = /^(no write index is defined for|pipeline with id \[.*\] does not exist)/
 
 /** Writes changes of different documents with the bulk API. */
@@ -44,7 +46,7 @@ export class BulkWriter {
     this.context = context
   }
 
-  /** Reads the fields that keep their value. Those that no document has remain in `kept`. */
+  /** Fills in each change's `kept` fields from the stored documents. Fields that are not found remain in `kept`. */
   async complete(changes: readonly Change[]): Promise<readonly Change[]> {
     const reads = changes
       .filter(needsFields)
@@ -70,7 +72,10 @@ export class BulkWriter {
     })
   }
 
-  /** Concurrent requests need changes of different documents. Rejects if the server rejects the requests themselves. */
+  /**
+   * Sends the changes in bulk requests. If `maxRequests` is above 1, each change must be for a different document.
+   * Rejects if the server rejects a request itself rather than its documents.
+   */
   async write(changes: readonly Change[], maxRequests: number): Promise<ReadonlyMap<Change, Outcome>> {
     const outcomes = new Map<Change, Outcome>()
     const batches = this.splitIntoBatches(changes)
@@ -112,14 +117,15 @@ export class BulkWriter {
 
   private async send(batch: readonly Line[], outcomes: Map<Change, Outcome>): Promise<void> {
     const path = '/_bulk?filter_path=errors,items.*.status,items.*.error'
-    // After a process pause another task may have written newer values, and not all changes have versions.
+    // Confirm that this task still owns its partitions. After a process pause, another task may have written newer
+    // values, and not every change is protected by a version.
     await this.context.certainty()
     const response = await this.server.request('POST', path, batch.map(([, text]) => text).join(''))
     if (response.status === 200)
       return batch.forEach(([change], at) => outcomes.set(change, toOutcome(change, responseItem(response, at))))
     if (response.status !== 400 && response.status !== 413)
       throw new Error(`Documents cannot be written: ${failureReason(response)}`)
-    // One document can fail the whole request, or the request is too large for the server.
+    // Either one bad document failed the whole request, or the request is too large for the server.
     const [first] = batch
     if (batch.length === 1 && first !== undefined)
       return void outcomes.set(first[0], { kind: 'refused', error: new Error(failureReason(response)) })

@@ -6,21 +6,21 @@ import type { OffsetIds } from './offset-ids.ts'
 import type { Target, Targets } from './targets.ts'
 import { timestampVersion, type Version, versionAfter, type Versions } from './versions.ts'
 
-/** What happens to one document. A change also stands for the records that it makes needless. */
+/** A write or delete of one document. It also covers any earlier records that it supersedes. */
 export interface Change {
   readonly target: Target
-  /** Null: the server chooses one. */
+  /** The document ID, or null to let the server generate one. */
   readonly id: string | null
-  /** In order. */
+  /** The records that this change covers, in order. */
   readonly records: SinkRecord[]
-  /** `index` replaces the document, `update` the fields that the change has. */
+  /** The bulk action. `index` replaces the whole document, and `update` replaces only the given fields. */
   readonly action: 'create' | 'index' | 'update' | 'delete'
   readonly document: Document
-  /** Fields that keep their value in the index, because the source did not send it. */
+  /** The fields whose values the source did not send. They keep their stored values. */
   readonly kept: readonly string[]
-  /** If the row had another key: the IDs of the documents that may have the `kept` fields, in order of preference. */
+  /** After a key change, the IDs of the documents to read the `kept` fields from, in order of preference. */
   readonly origins?: readonly string[]
-  /** A document is changed only if its version is not larger. Null: it is changed unconditionally. */
+  /** The change applies only if the stored document has no higher version. Null applies it unconditionally. */
   readonly version: Version | null
 }
 
@@ -30,12 +30,12 @@ export function documentPath({ target, id }: Pick<Change, 'target' | 'id'>): str
 }
 
 /**
- * Returns one change that has the effect of both, or null if both must be sent. Documents are never combined, because
- * the server may reject either. The first change must not be used afterwards.
+ * Returns one change with the effect of both, or null if both must be sent. The fields of two documents are never
+ * merged, because the server may reject either document. The caller must not use `first` afterwards.
  */
 export function mergeChanges(first: Change, second: Change): Change | null {
   const { records } = first
-  // A document of a data stream stays as it was created.
+  // Documents in a data stream are immutable, so a second `create` has no effect.
   const isNeedless = second.action === 'create' || isOlder(second, first)
   if (!isNeedless && !overwrites(second, first)) return null
   records.push(...second.records)
@@ -44,7 +44,10 @@ export function mergeChanges(first: Change, second: Change): Change | null {
   return { ...second, records, version }
 }
 
-/** Whether the first change is outdated by the second. Offsets of a partition are always in order. */
+/**
+ * Whether the first change has an older version than the second. Never true for offset-based versions, which always
+ * arrive in order.
+ */
 export function isOlder({ version }: Change, { version: before }: Change): boolean {
   if (version === null || before === null || version.from === 'offsets') return false
   return versionAfter(version, before.number) === null
@@ -56,14 +59,20 @@ function overwrites(later: Change, earlier: Change): boolean {
   return later.kept.every((name) => earlier.kept.includes(name))
 }
 
-/** The server merges objects field by field, and replaces everything else as a whole. */
+/**
+ * Whether a partial update with `later` overwrites all of `earlier`. The server merges objects field by field, and
+ * replaces other values as a whole.
+ */
 function overwritesValue(later: unknown, earlier: unknown): boolean {
   if (!isObject(later)) return true
   if (!isObject(earlier)) return false
   return Object.keys(earlier).every((name) => Object.hasOwn(later, name) && overwritesValue(later[name], earlier[name]))
 }
 
-/** Whether the change needs fields from the index. An update leaves the fields of its own document as they are. */
+/**
+ * Whether fields must be read from the index first. An `update` needs that only after a key change, because it
+ * preserves the document's other fields.
+ */
 export function needsFields({ action, kept, origins }: Change): boolean {
   return kept.length > 0 && (action === 'index' || origins !== undefined)
 }
@@ -72,7 +81,7 @@ function isObject(value: unknown): value is Document {
   return typeof value === 'object' && value !== null && !Array.isArray(value) && !isRawNumber(value)
 }
 
-/** Such a record is always skipped: it has no data to lose. */
+/** A tombstone that identifies no document. It is always skipped, because it has no data to lose. */
 export class KeylessTombstoneError extends InvalidRecordError {
   constructor() {
     super(
@@ -106,7 +115,10 @@ export class Changes {
     this.format = new DocumentFormat(config['compact.map.entries'])
   }
 
-  /** Null if the record changes nothing. Rejects with an `InvalidRecordError` if it cannot be a document. */
+  /**
+   * Converts a record to a change, or to null if it has no effect. Rejects with an `InvalidRecordError` if the record
+   * cannot be converted to a document.
+   */
   async fromRecord(record: SinkRecord): Promise<Change | null> {
     const target = this.targets.of(record.topic)
     const isKeyed = this.isKeyed(target, record.topic)
@@ -177,13 +189,13 @@ export class Changes {
     return { document: Object.fromEntries(Object.entries(all).filter(([name]) => !kept.includes(name))), kept }
   }
 
-  /** Documents of data streams need a timestamp. */
+  /** Adds the timestamp that data streams require in every document. */
   private withTimestamp(document: Document, { timestamp, value }: SinkRecord): Document {
     const fields = this.config['data.stream.timestamp.field']
     if (fields.length === 0) return { ...document, '@timestamp': timestamp }
     const field = fields.find((name) => name in document)
     if (field === undefined) return document
-    // A number can be days or microseconds, which the server would read as milliseconds.
+    // Convert numbers by their schema: they may count days or microseconds, but the server assumes milliseconds.
     const schema = value.schema?.fields?.find(({ name }) => name === field)?.schema
     const ms = typeof document[field] === 'string' ? null : timeOf(schema, (value.value as Document)[field])
     return { ...document, '@timestamp': ms ?? document[field] }
@@ -205,7 +217,7 @@ function readNumber({ headers }: SinkRecord, name: string): bigint {
   throw new InvalidRecordError(`The header ${name}, which is the version of the document, is not an integer.`)
 }
 
-/** Whether a field is a document of its own. Of such a document only a part can be unavailable. */
+/** Whether a field is a nested document, in which individual subfields may be unavailable. */
 function isNested(schema: Schema | null, name: string, value: unknown): boolean {
   if (typeof value !== 'object' || Array.isArray(value) || value instanceof Uint8Array || value instanceof Map)
     return false

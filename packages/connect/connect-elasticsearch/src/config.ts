@@ -1,6 +1,6 @@
 import type { ConfigKeys, ConfigOf } from '@millrace/connect'
 
-/** The keys of the Java connector. */
+/** The settings, with the same names as in the Java connector. */
 export const CONFIG = {
   'connection.url': {
     type: 'LIST',
@@ -242,7 +242,8 @@ export const CONFIG = {
     doc: 'TLS is used when connection.url uses https. SSL only verifies that it does.',
   },
 
-  // A value would change where the data goes or who sees it, so a configuration that sets one is rejected.
+  // These unsupported settings are rejected rather than ignored, because they affect where the data goes or who sees
+  // it.
   'proxy.host': { type: 'STRING', default: '', importance: 'LOW', doc: 'Proxies are not supported.' },
   'kerberos.user.principal': { type: 'STRING', default: null, importance: 'LOW', doc: 'Kerberos is not supported.' },
   'kerberos.keytab.path': { type: 'STRING', default: null, importance: 'LOW', doc: 'Kerberos is not supported.' },

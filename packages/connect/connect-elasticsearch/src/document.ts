@@ -1,7 +1,7 @@
 import { type Data, DATE, DECIMAL, decimalText, type Schema, TIMESTAMP } from '@millrace/connect'
 import type { FieldMapping, Properties } from './mapping.ts'
 
-/** What `JSON.stringify` writes as a document. */
+/** A document, ready for `JSON.stringify`. */
 export type Document = Readonly<Record<string, unknown>>
 
 /** A record that cannot become a document. */
@@ -18,7 +18,7 @@ export const { rawJSON: rawNumber, isRawJSON: isRawNumber } = JSON as unknown as
 /** The maximum ID length that the servers accept. */
 const MAX_ID_BYTES = 512
 
-/** The id of a document from the key of a record: its text, or the fields of the key with a plus between them. */
+/** Derives a document ID from a record key: the key as text, or its fields joined with `+`. */
 export function documentId(key: unknown): string {
   const id = idText(key as KeyPart)
   if (id === '')
@@ -39,20 +39,23 @@ function idText(key: KeyPart): string {
     throw new InvalidRecordError('The key is not a string or a number, and has no fields.')
   const parts: readonly KeyPart[] = key instanceof Map ? [...key.values()] : Object.values(key)
   if (parts.length === 1) return idText(parts[0])
-  // Keys that differ must have ids that differ, also when their fields contain a plus.
+  // Escape `+` and `%` in the fields, so that different keys always get different IDs.
   return parts.map((part) => idText(part).replaceAll(/[%+]/g, encodeURIComponent)).join('+')
 }
 
 /** Turns values of records into documents. */
 export class DocumentFormat {
-  /** Maps with string keys become objects. */
+  /** Whether maps with string keys are written as objects. */
   private readonly compactMaps: boolean
 
   constructor(compactMaps: boolean) {
     this.compactMaps = compactMaps
   }
 
-  /** `properties` are the types of the fields in the index, so that times become dates where the index has dates. Throws `InvalidRecordError` if the value has no fields. */
+  /**
+   * Converts a record value to a document. `properties` is the index mapping, which determines the times to write as
+   * dates. Throws `InvalidRecordError` if the value has no fields.
+   */
   toDocument({ schema, value }: Data, properties: Properties | null): Document {
     const json = this.json(schema, value, properties === null ? undefined : { properties })
     if (typeof json === 'object' && json !== null && !Array.isArray(json)) return json as Document
@@ -98,7 +101,7 @@ export class DocumentFormat {
 
 const DAY_MS = 86_400_000n
 
-/** Logical types of times: how their number becomes nanoseconds since 1970. */
+/** For each logical time type, the factor that converts its values to nanoseconds since the epoch. */
 const NANOS: Readonly<Record<string, bigint>> = {
   [DATE]: DAY_MS * 1_000_000n,
   [TIMESTAMP]: 1_000_000n,
@@ -108,7 +111,7 @@ const NANOS: Readonly<Record<string, bigint>> = {
   'io.debezium.time.NanoTimestamp': 1n,
 }
 
-/** Undefined for a type that is written as its plain value. */
+/** Converts a value of a logical type to JSON. Returns undefined if the plain value should be written. */
 function logicalJson(name: string, value: unknown, field: FieldMapping | undefined): unknown {
   const nanos = NANOS[name]
   if (nanos !== undefined && (typeof value === 'number' || typeof value === 'bigint'))
@@ -119,7 +122,7 @@ function logicalJson(name: string, value: unknown, field: FieldMapping | undefin
   return rawNumber(decimalText(bytes, scale))
 }
 
-/** Undefined for a time beyond the years that the servers can read. */
+/** Formats a time as a date string. Returns undefined if the year is outside the range that servers accept. */
 function dateText(nanos: bigint, name: string): string | undefined {
   const second = 1_000_000_000n
   const fraction = ((nanos % second) + second) % second

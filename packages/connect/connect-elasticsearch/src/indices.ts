@@ -10,7 +10,7 @@ export type IndexMeta = readonly Readonly<Record<string, unknown>>[]
 
 interface IndexState {
   properties: Properties
-  /** The schemas whose fields the index has. */
+  /** The schemas whose fields are already in the index mapping. */
   readonly schemas: WeakSet<Schema>
   notes: IndexMeta
 }
@@ -20,14 +20,17 @@ interface IndexMapping {
   readonly _meta?: IndexMeta[number]
 }
 
-/** The indices and data streams that the task writes to: it creates them, adds the fields of schemas, and stores notes in their `_meta`. */
+/**
+ * Manages the indices and data streams that the task writes to: creates them, maps schema fields, and stores the sink's
+ * metadata in their `_meta`.
+ */
 export class Indices {
   private readonly server: SearchServer
   private readonly context: SinkContext<Config>
   private readonly known = new Map<string, IndexState>()
-  /** Those that were read since `expire`. */
+  /** The indices whose mappings were read since the last `expire`. */
   private readonly current = new Set<string>()
-  /** Those for which the server has rejected notes. */
+  /** The indices for which the server has rejected a `_meta` update. */
   private readonly refused = new Set<string>()
 
   constructor(server: SearchServer, context: SinkContext<Config>) {
@@ -35,7 +38,10 @@ export class Indices {
     this.context = context
   }
 
-  /** `prepare` reads each index again. No write response reveals that an index was deleted: the server creates another one, without fields and notes. */
+  /**
+   * Makes `prepare` read each index again. Write responses do not reveal that an index was deleted, because the server
+   * silently recreates it without its mapping and `_meta`.
+   */
   expire(): void {
     this.current.clear()
   }
@@ -61,17 +67,17 @@ export class Indices {
       )
   }
 
-  /** The types of the fields. */
+  /** Returns the cached field mappings of the target. */
   propertiesOf({ name }: Target): Properties {
     return this.known.get(name)?.properties ?? {}
   }
 
-  /** As they were last read or written. */
+  /** Returns the target's `_meta` as it was last read or written. */
   metaOf({ name }: Target): IndexMeta {
     return this.known.get(name)?.notes ?? []
   }
 
-  /** Adds entries to the current notes of the index. Resolves with false if the server rejects them. */
+  /** Adds entries to the index's current `_meta`. Resolves with false if the server rejects the update. */
   async putMeta(target: Target, entries: (notes: IndexMeta) => object): Promise<boolean> {
     const { name } = target
     if (this.refused.has(name)) return false
@@ -108,7 +114,10 @@ export class Indices {
     return notes
   }
 
-  /** Waits for a read-only index, unless it is one of several: the older ones of an alias or a data stream can stay read-only forever, and get no documents. */
+  /**
+   * Updates the mapping. If the index is read-only, the sink waits, unless the target has several indices: the older
+   * indices of an alias or data stream receive no documents and may stay read-only forever.
+   */
   private async putMapping(target: Target, mapping: IndexMapping): Promise<SearchResponse> {
     try {
       return await this.server.request('PUT', `/${target.name}/_mapping`, JSON.stringify(mapping))
@@ -123,7 +132,7 @@ export class Indices {
     return this.server.request('GET', `/${name}/_mapping`)
   }
 
-  /** Another task may do the same concurrently. */
+  /** Creates the index or data stream. Another task may be creating it concurrently. */
   private async create({ name, isStream }: Target): Promise<void> {
     const create = (): Promise<SearchResponse> =>
       this.server.request('PUT', isStream ? `/_data_stream/${name}` : `/${name}`)

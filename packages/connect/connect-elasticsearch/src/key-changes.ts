@@ -4,20 +4,22 @@ import { isTombstone, parseExactly, type SinkRecord } from '@millrace/connect'
 import { type Change, documentPath } from './changes.ts'
 import { documentId } from './document.ts'
 
-/** Whether the record deletes a row because it gets another key. */
+/** Whether the record is the half of a key change that deletes the old key. */
 export function isOldKeyHalf(record: SinkRecord): boolean {
   return isTombstone(record) && record.headers.some(({ key }) => key === '__debezium.newkey')
 }
 
-/** Whether the record creates a row that had another key. */
+/** Whether the record is the half of a key change that creates the new key. */
 export function isNewKeyHalf({ headers }: SinkRecord): boolean {
   return headers.some(({ key }) => key === '__debezium.oldkey')
 }
 
 /**
- * Gives `origins` to the new rows that lack values, and moves the deletes of their old documents behind them. Each
- * change has one record. `ordered` has the topics with one partition. Elsewhere only the delete shows that the old
- * document is up to date.
+ * Links the two halves of each key change. A new row that lacks values gets `origins` to read them from, and the delete
+ * of its old document is moved after it. Each change must cover exactly one record.
+ *
+ * `ordered` lists the single-partition topics. In other topics, the old document is known to be up to date only if its
+ * delete is among the changes.
  */
 export function joinKeyChanges(changes: readonly Change[], ordered: ReadonlySet<string>): readonly Change[] {
   const byDocument = Map.groupBy(changes.entries(), ([, change]) => documentPath(change))
@@ -37,7 +39,8 @@ export function joinKeyChanges(changes: readonly Change[], ordered: ReadonlySet<
     const earlier = ofOld.filter(([index]) => index < at)
     const deletes = earlier.slice(earlier.findLastIndex((entry) => !isHalf(entry)) + 1)
     let origins = [id]
-    // A document with the new ID shows that the change is repeated, unless the sink gets no deletes.
+    // If a document with the new ID exists, this is a redelivery, so prefer that document. This does not hold if the
+    // sink receives no deletes.
     if (oldId !== null && (deletes.length > 0 || isHalf(ofOld[earlier.length]))) origins = [id, oldId]
     else if (oldId !== null && ordered.has(record.source.topic)) origins = [oldId, id]
     slots[at] = [{ ...change, origins }, ...deletes.flatMap(([index]) => slots[index]?.splice(0) ?? [])]
@@ -45,7 +48,7 @@ export function joinKeyChanges(changes: readonly Change[], ordered: ReadonlySet<
   return slots.flat()
 }
 
-/** Returns null if the header has no key that can be an ID. */
+/** Reads the old document ID from the header of a key change. Returns null if the header has no usable key. */
 function readOldId({ headers }: SinkRecord): string | null {
   const key = headers.findLast((header) => header.key === '__debezium.oldkey')?.value
   try {

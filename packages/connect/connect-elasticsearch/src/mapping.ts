@@ -1,11 +1,11 @@
 import { DATE, DECIMAL, type Schema, TIME, TIMESTAMP } from '@millrace/connect'
 
-/** The type of a field in an index, as the mapping API has it. */
+/** The type of a field in an index, in the format of the mapping API. */
 export interface FieldMapping {
   readonly type?: string
   /** The fields of an object. */
   readonly properties?: Properties
-  /** The same value as another type, such as `name.keyword` besides `name`. */
+  /** Multi-fields, which index the same value as another type, such as `name.keyword` for `name`. */
   readonly fields?: Properties
   readonly ignore_above?: number
 }
@@ -40,7 +40,7 @@ const SIMPLE: Readonly<Record<Exclude<Schema['type'], 'array' | 'map' | 'struct'
   bytes: { type: 'binary' },
 }
 
-/** The types of the fields of a struct. */
+/** Returns the mappings for the fields of a struct. */
 export function toProperties({ fields = [] }: Schema, compactMaps: boolean): Properties {
   return Object.fromEntries(fields.map(({ name, schema }) => [name, toMapping(schema, compactMaps)]))
 }
@@ -67,7 +67,7 @@ function toMapping(schema: Schema, compactMaps: boolean): FieldMapping {
   }
 }
 
-/** The fields that an index lacks. Those that it has keep their types. */
+/** Returns the wanted fields that the index lacks. Existing fields keep their types. */
 export function missingProperties(existing: Properties, wanted: Properties): Properties {
   return Object.fromEntries(
     Object.entries(wanted).flatMap(([name, field]): [string, FieldMapping][] => {
@@ -80,7 +80,7 @@ export function missingProperties(existing: Properties, wanted: Properties): Pro
   )
 }
 
-/** The fields of an index after others were added. */
+/** Merges added fields into the existing fields of an index. */
 export function mergeProperties(existing: Properties, added: Properties): Properties {
   const entries = Object.entries(added).map(([name, field]) => {
     const known = existing[name]

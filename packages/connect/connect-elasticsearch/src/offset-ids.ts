@@ -3,23 +3,30 @@ import type { Config } from './config.ts'
 import type { Indices, IndexMeta } from './indices.ts'
 import type { Target } from './targets.ts'
 
-/** The entry in `_meta` of an index that has, by name, the id of the first topic with that name. */
+/** The `_meta` entry that maps each topic name to the ID of the first topic that had this name. */
 const TOPIC_IDS = 'topic_ids'
 
 /**
- * The IDs of documents whose records have no key: topic+partition+offset. A recreated topic reuses these, so the index stores the first topic
- * of each name, and documents of later ones end with their topic ID. An index without the entry has its documents from the current topic.
- * A record that a migration has copied keeps the ID that it had in its origin.
+ * Generates document IDs for keyless records, in the form topic+partition+offset.
+ *
+ * A recreated topic would reuse these IDs. So the index stores the first topic ID for each name, and later topics
+ * append their topic ID to the document ID. If the index has no such entry, its documents are assumed to come from the
+ * current topic.
+ *
+ * A record copied by a migration keeps the document ID that it had in the source cluster.
  */
 export class OffsetIds {
   private readonly indices: Indices
   private readonly context: SinkContext<Config>
-  /** The partition of a recreated topic is a different object. */
+  /** The topic description for each partition. A recreated topic has new partition objects, so it gets new entries. */
   private readonly topics = new WeakMap<TopicPartition, TopicDescription>()
   private readonly origins = new WeakMap<TopicPartition, PartitionOrigin | null>()
-  /** The partitions whose origin is from before their promotion. */
+  /** The partitions whose origin was cached while their mirror topic was not yet promoted. */
   private unpromoted: TopicPartition[] = []
-  /** By index and topic. It restores the entry in a recreated index, or where another task has overwritten it. */
+  /**
+   * The first topic ID, by index and topic name. Used to restore the `_meta` entry if the index is recreated or another
+   * task overwrites the entry.
+   */
   private readonly firstIds = new Map<string, string>()
 
   constructor(indices: Indices, context: SinkContext<Config>) {
@@ -27,26 +34,33 @@ export class OffsetIds {
     this.context = context
   }
 
-  /** Call it for each batch: a copy may have been promoted, so that the records are its own. */
+  /**
+   * Drops the cached origins of mirror topics. Call this for each batch: once a mirror topic is promoted, its new
+   * records no longer come from the origin.
+   */
   forgetUnpromotedOrigins(): void {
     for (const source of this.unpromoted) this.origins.delete(source)
     this.unpromoted = []
   }
 
-  /** Call it when the offsets of a partition go back: its topic may have been undeleted while the task ran. */
+  /**
+   * Drops a cached topic description. Call this when a partition's offsets go backwards, because the topic may have
+   * been undeleted while the task was running.
+   */
   forgetTopic(source: TopicPartition): void {
     this.topics.delete(source)
   }
 
-  /** Call it before anything that can take long, during which another topic can get the name. */
+  /** Looks up the record's topic. Call this before any slow step, during which the topic could be recreated. */
   async identify({ source }: SinkRecord): Promise<void> {
     if (!this.topics.has(source)) this.topics.set(source, await this.context.topic(source.topic))
   }
 
-  /** The record must be identified, and the index prepared. */
+  /** Returns the record's document ID. Call `identify` and prepare the index first. */
   async of(target: Target, { source, offset }: SinkRecord): Promise<string> {
     const { id: own, restores, undeletes } = this.topics.get(source) as TopicDescription
-    // Restores and undeletes reuse offsets. An index replaces the lost record, but a data stream drops the new one.
+    // Restores and undeletes reuse offsets. With the same ID, an index would overwrite the lost record, but a data
+    // stream would drop the new record.
     const suffix =
       (restores === undefined ? '' : `+restore${restores}`) + (undeletes === undefined ? '' : `+undelete${undeletes}`)
     const id = `${source.topic}+${source.partition}+${offset}${target.isStream ? suffix : ''}`
@@ -71,7 +85,8 @@ export class OffsetIds {
     const noted = this.indices.metaOf(target).map((one) => parseTopicIds(one)[topic])
     const first = noted.find((id) => typeof id === 'string') ?? this.firstIds.get(key) ?? own
     this.firstIds.set(key, first)
-    // The next index of a data stream starts without the entry, and the older ones are eventually deleted.
+    // Write the entry again if an index lacks it. After a data stream rolls over, its new index has no entry, and the
+    // older indices are eventually deleted.
     if (noted.some((id) => id !== first))
       await this.indices.putMeta(target, (notes) => ({ [TOPIC_IDS]: { ...collectTopicIds(notes), [topic]: first } }))
     return first

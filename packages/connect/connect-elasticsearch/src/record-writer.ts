@@ -20,10 +20,11 @@ import { Targets } from './targets.ts'
 import { MIN_TIMESTAMP, versionAfter, Versions } from './versions.ts'
 
 /**
- * Writes the records of a task. A record is left out if a later one overwrites all of it, so that a document usually
- * has one change, and requests can run concurrently.
+ * Writes the records of a task. A record is skipped if a later one overwrites it completely. Each document then usually
+ * has one change, so requests can run concurrently.
  *
- * When the cluster is busy or unavailable, `write` rejects with a retriable error, and the worker retries with the same records. Only the rest is written then.
+ * When the cluster is busy or unavailable, `write` rejects with a retriable error. The worker retries with the same
+ * records, and only those not yet stored are written.
  */
 export class RecordWriter {
   private readonly context: SinkContext<Config>
@@ -35,11 +36,11 @@ export class RecordWriter {
   private readonly bulk: BulkWriter
   /** Records that are stored or skipped. */
   private readonly done = new WeakSet<SinkRecord>()
-  /** The highest offset of each partition in the calls of `write` that have succeeded. */
+  /** The highest offset of each partition that a successful `write` has handled. */
   private readonly highest = new WeakMap<TopicPartition, number>()
   /** Documents whose records are written one by one, because the server has rejected their merged change. */
   private readonly single = new Set<string>()
-  /** The versions of the documents that these records must replace, although their own are lower. */
+  /** For each record that must replace a document despite a version conflict, the stored document's version. */
   private readonly conflicts = new WeakMap<SinkRecord, bigint>()
   /** How many records were older than their documents, and how many of them were reported. */
   private readonly outdated = { count: 0, reported: 0 }
@@ -70,7 +71,7 @@ export class RecordWriter {
     this.single.clear()
   }
 
-  /** Partitions were assigned or revoked. */
+  /** Called when partitions are assigned or revoked. */
   partitionsChanged(): void {
     this.versions.invalidateTopics()
   }
@@ -97,7 +98,7 @@ export class RecordWriter {
     let busy: Error | null = null
     for (const change of changes) {
       const outcome = outcomes.get(change)
-      // The records of a document stay in order.
+      // If an earlier change to this document must be retried, retry this one too, to preserve their order.
       if (outcome === undefined || waiting.has(documentPath(change))) continue
       if (outcome.kind === 'busy') busy ??= outcome.error
       if (outcome.kind !== 'busy' && (await this.settle(change, outcome)))
@@ -174,7 +175,7 @@ export class RecordWriter {
     }
   }
 
-  /** Resolves with false if the records of the change must be sent again. */
+  /** Handles the outcome of a change. Resolves with false if its records must be sent again. */
   private async settle(change: Change, outcome: Exclude<Outcome, { kind: 'busy' }>): Promise<boolean> {
     const { records, origins, kept } = change
     const record = records[0] as SinkRecord
@@ -187,7 +188,8 @@ export class RecordWriter {
       else await this.context.reject(record, outcome.error, mode)
       return records.length === 1
     } else if (origins !== undefined && kept.length > 0) {
-      // A repeated key change also finds no document if the row has moved on, so by default this does not fail the task.
+      // By default this only warns, because a redelivered key change also finds no document if the row has since moved
+      // again.
       const error = lostFieldsError(change)
       this.context.status(`storing records, with a warning: ${error.message}`)
       await this.context.reject(record, error, mode ?? 'warn')
@@ -195,7 +197,10 @@ export class RecordWriter {
     return true
   }
 
-  /** Decides whether a version conflict shows that the document is newer. If not, the next attempt replaces it. */
+  /**
+   * Decides whether a version conflict means that the stored document is newer. If not, the next attempt replaces the
+   * document.
+   */
   private async isOutdated({ records, target, version }: Change, current: bigint): Promise<boolean> {
     if (version === null) return true
     if (version.from !== 'offsets') {
@@ -205,10 +210,10 @@ export class RecordWriter {
     }
     const { topic } = (records[0] as SinkRecord).source
     const isTruncated = records.some((record) => this.reusesOffset(record))
-    // An index that was filled from another one has its versions, but not its notes.
+    // An index that was copied from another index has the same versions, but lacks its `_meta`.
     if (isTruncated || current >= MIN_TIMESTAMP || !(await this.hasOnePartition(topic)))
       await this.versions.useTimestamps(target)
-    // The versions in the index can be those of the topic before it was recreated.
+    // The versions in the index may be offsets from before the topic was recreated.
     return (await this.versions.versionKind(target, topic)) === 'offsets'
   }
 

@@ -13,7 +13,6 @@ import type { Config } from './config.ts'
 import { rawNumber } from './document.ts'
 import { tlsOptions } from './tls.ts'
 
-/** A response of the server: its status and its JSON. */
 export interface SearchResponse {
   readonly status: number
   readonly body: unknown
@@ -25,7 +24,7 @@ export class ClusterBusyError extends Error {
   readonly retriable = true
 }
 
-/** Statuses that say nothing about the request itself. */
+/** HTTP statuses that indicate a busy or unavailable server, rather than a bad request. */
 const BUSY = new Set([408, 429, 500, 502, 503, 504])
 
 /** The REST API of an Elasticsearch or OpenSearch cluster, through any of its URLs. */
@@ -35,10 +34,10 @@ export class SearchServer {
   private readonly headers: Readonly<Record<string, string>>
   private readonly config: Config
   private readonly signal: AbortSignal
-  /** The URL that responded last. */
+  /** The index of the URL that responded most recently. */
   private current = 0
 
-  /** The signal aborts the requests. */
+  /** Aborting `signal` cancels the requests. */
   constructor(config: Config, signal: AbortSignal) {
     this.config = config
     this.signal = signal
@@ -99,7 +98,7 @@ export class SearchServer {
     const status = response.statusCode ?? 0
     if (BUSY.has(status)) throw new Error(`status ${status}, ${text.slice(0, 300)}`)
     const result = { status, body: parseJson(text) }
-    // A blocked index has the status code of an authorization error, but is transient.
+    // A blocked index returns 403 like an authorization error, but the condition is transient.
     if (status === 403 && text.includes('cluster_block_exception')) throw new Error(failureReason(result))
     return result
   }
@@ -111,7 +110,7 @@ async function readBody(response: IncomingMessage): Promise<string> {
   return Buffer.concat(parts).toString()
 }
 
-/** Numbers that JavaScript would round keep their digits. Proxies respond with HTML instead of JSON. */
+/** Parses a response body without rounding large numbers. Tolerates other text, because proxies respond with HTML. */
 function parseJson(text: string): unknown {
   const exact = (_: string, value: unknown, { source }: { readonly source: string }): unknown =>
     typeof value === 'number' && String(value) !== source ? rawNumber(source) : value
@@ -137,7 +136,7 @@ function authorization(config: Config): Readonly<Record<string, string>> {
   return { authorization: `Basic ${Buffer.from(`${name}:${password}`).toString('base64')}` }
 }
 
-/** The reason for a failure, as the response gives it. */
+/** Extracts the failure reason from an error response. */
 export function failureReason({ status, body }: SearchResponse): string {
   const { error } = (body ?? {}) as { readonly error?: { readonly type?: string; readonly reason?: string } }
   const reason = error?.reason === undefined ? JSON.stringify(body).slice(0, 300) : `${error.type}: ${error.reason}`

@@ -4,9 +4,11 @@ import type { Config } from './config.ts'
 import { isOldKeyHalf } from './key-changes.ts'
 import { RecordWriter } from './record-writer.ts'
 
-/** How long the delete of a key change waits for its new row, which a filter may have dropped. */
+/**
+ * How long the delete half of a key change waits for the new row. The new row may never arrive if a filter dropped it.
+ */
 const KEY_CHANGE_MS = 5 * 60_000
-/** A key change begins with a flattened delete event, a tombstone, or both. */
+/** The maximum number of records held back for a key change: a flattened delete event and a tombstone. */
 const MAX_HELD = 2
 
 /** Passes records to the writer, so that neither a batch nor a committed offset ends within a key change. */
@@ -44,7 +46,7 @@ export class SearchSinkTask implements SinkTask<Config> {
     return this.takeOffsets()
   }
 
-  /** The next task reads an unfinished key change again. */
+  /** Drops the held records of the partitions. Their next owner reads any unfinished key change again. */
   close(partitions: readonly TopicPartition[]): readonly SinkOffset[] {
     for (const partition of partitions) this.held.delete(partition)
     return this.takeOffsets()
@@ -54,7 +56,10 @@ export class SearchSinkTask implements SinkTask<Config> {
     this.writer.close()
   }
 
-  /** In a topic with several partitions, the new row may go to another task. */
+  /**
+   * Returns the trailing deletes of key changes whose new row has not arrived. This applies only to single-partition
+   * topics: otherwise the new row may go to another task.
+   */
   private async incompleteKeyChanges(records: readonly SinkRecord[]): Promise<readonly SinkRecord[]> {
     const halves: SinkRecord[] = []
     for (const [{ topic }, own] of Map.groupBy(records, ({ source }) => source)) {

@@ -8,7 +8,7 @@ export interface Target {
   readonly isStream: boolean
 }
 
-/** The pairs in `topic:name,topic:name`. Throws if a pair is incomplete or a topic has two names. */
+/** Parses `topic:name` pairs. Throws if a pair is incomplete or a topic is mapped to two names. */
 export function namesByTopic(pairs: readonly string[]): ReadonlyMap<string, string> {
   const names = new Map<string, string>()
   for (const pair of pairs) {
@@ -20,7 +20,7 @@ export function namesByTopic(pairs: readonly string[]): ReadonlyMap<string, stri
   return names
 }
 
-/** Whether topics without a name of their own go to data streams. */
+/** Whether topics without an explicitly mapped target go to data streams. */
 function hasStreams(config: Config): boolean {
   return config['data.stream.type'].toLowerCase() !== 'none' && config['data.stream.dataset'] !== ''
 }
@@ -55,7 +55,7 @@ export class Targets {
   }
 }
 
-/** Index names are lowercase, have at most 255 bytes, and must not start with certain characters. */
+/** Converts a topic name to a valid index name: lowercase, at most 255 bytes, and no forbidden first character. */
 export function indexName(topic: string): string {
   const name = topic.toLowerCase().slice(0, 255).replace(/^[-_]/, '')
   return name === '.' || name === '..' ? name.replaceAll('.', 'dot') : name

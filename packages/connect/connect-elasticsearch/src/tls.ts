@@ -7,7 +7,7 @@ import type { Config } from './config.ts'
 const PREFIX = 'elastic.https.ssl.'
 const PEM = /-----BEGIN [A-Z ]+-----/
 
-/** What TLS connections need, from the `elastic.https.…` settings. Throws if a file cannot be read. */
+/** Builds the TLS options from the `elastic.https.…` settings. Throws if a file cannot be read. */
 export function tlsOptions(config: Config): SecureContextOptions & { checkServerIdentity?: () => undefined } {
   const trusted = config[`${PREFIX}truststore.certificates`] ?? readConfiguredFile(config, 'truststore.location')
   const isAnyName = config[`${PREFIX}endpoint.identification.algorithm`] === ''
@@ -32,7 +32,7 @@ function readConfiguredFile(config: Config, key: 'truststore.location' | 'keysto
   return path === null || path === '' ? null : readFileSync(path)
 }
 
-/** Java keystores are the usual mistake: the messages explain how to convert them. */
+/** Validates the TLS settings. Java keystores are a common mistake, so the messages explain how to convert them. */
 export function tlsProblems(config: Config): readonly ConfigProblem[] {
   const problems: ConfigProblem[] = []
   const check = (key: 'truststore.location' | 'keystore.location', advice: string, test: () => void): void => {

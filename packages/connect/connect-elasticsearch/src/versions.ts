@@ -4,7 +4,7 @@ import type { Config } from './config.ts'
 import type { Indices, IndexMeta } from './indices.ts'
 import type { Target } from './targets.ts'
 
-/** What the versions of documents are: the offsets of records, or their timestamps. */
+/** Whether document versions are derived from record offsets or from record timestamps. */
 export type VersionKind = 'offsets' | 'timestamps'
 
 interface TopicEntry {
@@ -12,7 +12,7 @@ interface TopicEntry {
   readonly hasOnePartition: boolean
 }
 
-/** An index for which this task has written that versions are offsets. */
+/** An index that this task has marked as using offsets for its document versions. */
 interface Claim {
   readonly target: Target
   readonly present: string
@@ -22,13 +22,13 @@ interface Claim {
 /** How long another task may take between reading an index and claiming it. */
 const CLAIM_MS = 1_000
 
-/** The entry in `_meta` of an index that says what the versions of its documents are. */
+/** The `_meta` entry that records which kind of document versions an index uses. */
 const VERSIONS = 'document_versions'
 const TIMESTAMPS = 'timestamps'
 
-/** As a timestamp it is in 2001. No partition reaches such an offset. */
+/** Versions from this value up are timestamps. As a time it is in 2001, and no partition reaches such an offset. */
 export const MIN_TIMESTAMP = 10n ** 12n
-/** The last three digits of a version that is made from a timestamp stand for the record's partition. */
+/** The last three digits of a timestamp-based version encode the record's partition. */
 const PARTITION_TAGS = 1_000n
 
 export interface Version {
@@ -42,8 +42,9 @@ export function timestampVersion({ timestamp, source }: SinkRecord): bigint {
 }
 
 /**
- * Returns the version with which a record replaces a document that has the version `current`, or null if the record is
- * outdated. Timestamps decide only between partitions: within one, a later record may have an earlier timestamp.
+ * Returns the version that a record needs to replace a document at version `current`, or null if the record is
+ * outdated. Timestamps are compared only across partitions, because within a partition a later record may have an
+ * earlier timestamp.
  */
 export function versionAfter(version: Version, current: bigint): Version | null {
   const { number, from } = version
@@ -54,17 +55,23 @@ export function versionAfter(version: Version, current: bigint): Version | null 
 }
 
 /**
- * Offsets order the values of a key only as long as the key stays in its partition, which a change of its type or of
- * the partitioner ends. So a new index uses them only for a topic with one partition, and stores that topic. When it
- * has changed, the cluster was restored, or a second topic writes to the index, timestamps are the versions from then
- * on. They are larger than offsets.
+ * Decides whether an index uses offsets or timestamps as document versions.
+ *
+ * Offsets order a key's values only while the key stays in one partition, and a new key type or partitioner can move
+ * it. So a new index uses offsets only for a single-partition topic, and records that topic.
+ *
+ * The index switches to timestamps for good if the topic changes, the cluster is restored, or a second topic writes to
+ * it. This works because timestamps are larger than offsets.
  */
 export class Versions {
   private readonly indices: Indices
   private readonly context: SinkContext<Config>
-  /** How each topic is named in the entry. */
+  /** How each topic is described in the `document_versions` entry of `_meta`. */
   private readonly topics = new Map<string, TopicEntry>()
-  /** The indices whose versions are timestamps. They stay so when an index is recreated, because in-flight requests may already have written to it. */
+  /**
+   * The indices that use timestamps as versions. A recreated index stays in this set, because in-flight requests may
+   * already have written timestamps to it.
+   */
   private readonly timed = new Set<string>()
   private claims: readonly Claim[] = []
 
@@ -73,7 +80,7 @@ export class Versions {
     this.context = context
   }
 
-  /** Topics may have changed: `versionKind` checks again. */
+  /** Clears the topic cache, so that `versionKind` notices topics that have changed. */
   invalidateTopics(): void {
     this.topics.clear()
   }
@@ -102,8 +109,11 @@ export class Versions {
   }
 
   /**
-   * Two tasks that start an index concurrently, with different topics, both find it empty. The last write wins, so each checks again when the
-   * other must have written. Resolves with false if the kind of versions differs from what `versionKind` returned.
+   * Checks that this task's claims still hold. Resolves with false if the version kind differs from what `versionKind`
+   * returned.
+   *
+   * Two tasks with different topics can both find a new index empty and claim it. The last write wins, so each task
+   * checks again after the other has had time to write.
    */
   async confirm(): Promise<boolean> {
     const { claims } = this
@@ -132,21 +142,24 @@ export class Versions {
     return entry
   }
 
-  /** Resolves with false if offsets of this topic cannot be the versions. */
+  /** Marks the index as using this topic's offsets as versions. Resolves with false if that is not possible. */
   private async claim(target: Target, present: string): Promise<boolean> {
     const checkedMs = performance.now()
     const before = await this.indices.refresh(target)
     if (!allAgree(before, null)) return allAgree(before, present)
     const isWritten = await this.indices.putMeta(target, () => ({ [VERSIONS]: present }))
     const writtenMs = performance.now()
-    // After a longer time another task may already have checked again, and rely on what this one has overwritten.
+    // If the write took too long, another task may already have confirmed the claim that this write has overwritten.
     if (!isWritten || writtenMs - checkedMs >= CLAIM_MS) return false
     this.claims = [...this.claims, { target, present, writtenMs }]
     return true
   }
 }
 
-/** Whether the indices that have the entry all have this one. Null asks whether none has it. */
+/**
+ * Whether the indices that have a `document_versions` entry all have this value. With null, whether no index has the
+ * entry.
+ */
 function allAgree(notes: IndexMeta, versions: string | null): boolean {
   const found = notes.flatMap((one) => one[VERSIONS] ?? [])
   return found.length === 0 ? versions === null : found.every((one) => one === versions)

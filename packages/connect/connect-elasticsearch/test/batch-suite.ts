@@ -22,8 +22,10 @@ interface Scenario {
 }
 
 /**
- * Draws records, and the documents that they give one by one. With one partition, rows change their keys. With several,
- * the keys change their type halfway, and so their partitions. Timestamps are in order only between the halves.
+ * Generates random records, and the documents that result from applying them one by one.
+ *
+ * With one partition, rows change their keys. With several, the key type changes halfway, which moves keys to other
+ * partitions. Timestamps are ordered between the two halves, but not within them.
  */
 function drawHistory(
   { topic, method, partitions }: Scenario,

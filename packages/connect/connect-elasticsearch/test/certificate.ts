@@ -1,4 +1,4 @@
-/** A certificate for 127.0.0.1 that it has signed itself, with its key. It is good for nothing but tests. */
+/** A self-signed certificate for 127.0.0.1, with its key. For tests only. */
 export const CERTIFICATE = `-----BEGIN CERTIFICATE-----
 MIIBnTCCAUSgAwIBAgIUWe312r+hEsS0PSDJZb/JpyQyNFcwCgYIKoZIzj0EAwIw
 GzEZMBcGA1UEAwwQVGVzdCBvZiB0aGUgc2luazAgFw0yNjEyMjIwODQ4MDNaGA8y

@@ -11,7 +11,7 @@ const struct = (fields: Readonly<Record<string, Schema>>): Schema => ({
 const INT: Schema = { type: 'int32' }
 const TEXT: Schema = { type: 'string' }
 
-/** The JSON of a document whose index has the fields of its schema. */
+/** Returns the JSON that is written for a value when the index mapping matches its schema. */
 function written(schema: Schema, value: unknown, compactMaps = true): string {
   return JSON.stringify(
     new DocumentFormat(compactMaps).toDocument({ schema, value }, toProperties(schema, compactMaps)),

@@ -3,7 +3,6 @@ import { createServer as createSecureServer, type ServerOptions } from 'node:htt
 import type { AddressInfo } from 'node:net'
 import { gunzipSync } from 'node:zlib'
 
-/** A request to write documents. */
 export interface BulkRequest {
   readonly path: string
   readonly headers: IncomingMessage['headers']
@@ -11,13 +10,13 @@ export interface BulkRequest {
   readonly text: string
 }
 
-/** What `answer` returns instead of the usual answer. */
+/** A response that replaces the server's normal response. */
 export interface OtherAnswer {
   readonly status: number
   readonly body: object
 }
 
-/** The mapping of an index: what was written last, and all fields. */
+/** An index mapping: the most recent update, plus all fields added so far. */
 interface Mapping {
   readonly properties?: object
   readonly _meta?: object
@@ -31,15 +30,18 @@ interface ActionMetadata {
 
 export type Fields = Readonly<Record<string, unknown>>
 
-/** A server of this process that has an index for every name and takes every document, unless it has a newer version or must be created and exists. */
+/**
+ * An in-process fake server in which every index exists. It accepts every write, unless the stored version is newer or
+ * a `create` finds an existing document.
+ */
 export class FakeCluster implements AsyncDisposable {
   readonly written: BulkRequest[] = []
   readonly mappings = new Map<string, Mapping>()
   /** The documents by index and id. */
   readonly documents = new Map<string, { readonly version: number; readonly document: unknown }>()
-  /** Called before each request. A status that it returns is the answer. */
+  /** Called before each request. If it returns a status, the server responds with that status. */
   intercept: (method: string, path: string) => number | null = () => null
-  /** Called for each item of a bulk request. A status that it returns is the result of that item. */
+  /** Called for each item of a bulk request. If it returns a status, that is the item's result. */
   interceptItem: (document: Fields) => number | null = () => null
   private readonly deletedVersions = new Map<string, number>()
   private readonly server: Server
@@ -77,7 +79,7 @@ export class FakeCluster implements AsyncDisposable {
     this.deletedVersions.clear()
   }
 
-  /** Keeps the port, but ends every connection. */
+  /** Simulates an outage: keeps the port open, but drops every connection. */
   goAway(): void {
     this.server.on('connection', (socket) => socket.destroy())
   }

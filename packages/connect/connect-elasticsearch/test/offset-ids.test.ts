@@ -1,4 +1,4 @@
-// The ids of documents without keys, when topics and indices are created again.
+// Tests the document IDs of keyless records when topics and indices are recreated.
 import { type Properties, runSink, type SinkRun } from '@millrace/connect'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { elasticsearchSink } from '../src/index.ts'
@@ -29,7 +29,7 @@ describe.each<{ index: string; settings: Properties }>([
       { topics: { events: { id, partitions: 1 } } },
     )
 
-  /** A task stores the record at offset 0. */
+  /** Starts a task and stores one record at offset 0. */
   async function store(id: string, text: string): Promise<void> {
     await using run = await start(id)
     await put(run, text)
@@ -55,7 +55,7 @@ describe.each<{ index: string; settings: Properties }>([
     for (const text of ['a', 'b', 'lost']) await put(before, text)
     let endOffset = Number.POSITIVE_INFINITY
     const options = { topics: { events: { id: 'copy', partitions: 1 } }, origin: () => ({ id: 'first', endOffset }) }
-    // The second task repeats the first one, which runs through the promotion.
+    // The first task runs across the promotion. The second task replays the same records.
     for (let task = 0; task < 2; task++) {
       await using after = await runSink(elasticsearchSink, { 'connection.url': cluster.url, ...settings }, options)
       for (const text of ['a', 'b']) await put(after, text)

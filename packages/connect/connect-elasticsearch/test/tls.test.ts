@@ -13,7 +13,7 @@ writeFileSync(trusted, CERTIFICATE)
 writeFileSync(own, CERTIFICATE + KEY)
 afterAll(() => rmSync(directory, { recursive: true }))
 
-/** Knows only clients with the certificate of the test. */
+/** TLS options for a server that accepts only clients with the test certificate. */
 const SERVER = { cert: CERTIFICATE, key: KEY, ca: CERTIFICATE, requestCert: true, rejectUnauthorized: true }
 const TRUSTED = { 'elastic.https.ssl.truststore.location': trusted }
 const KNOWN = { 'elastic.https.ssl.keystore.location': own }

@@ -41,7 +41,7 @@ it('starts although the cluster does not answer', async () => {
   expect(run.reports.statuses).toEqual([])
 })
 
-/** A cluster that does only what `listener` does. */
+/** Starts a fake server that handles all requests with `listener`. */
 async function start(listener: RequestListener): Promise<{ readonly url: string; readonly server: Server }> {
   const server = createServer(listener)
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))

@@ -1,4 +1,4 @@
-// Which value of a key is the newest: offsets determine it within a partition, and nowhere else.
+// Tests how the sink finds the newest value of a key. Offsets determine this only within a partition.
 import { type RecordToPut, runSink, type TopicDescription } from '@millrace/connect'
 import { expect, it } from 'vitest'
 import { elasticsearchSink } from '../src/index.ts'
@@ -17,7 +17,7 @@ it('stores the newest values when two tasks begin an index together, with a topi
   await using eu = await runSink(elasticsearchSink, config)
   await using us = await runSink(elasticsearchSink, config)
   await Promise.all([eu.put([record('eu', 0, ['first', 'a'])]), us.put([record('us', 0, ['second', 'b'])])])
-  // Whichever offset is smaller must not matter.
+  // The newer value must win regardless of which offset is smaller.
   await eu.put([record('eu', 500, ['one', 'old'])])
   await us.put([record('us', 10, ['one', 'new'])])
   await us.put([record('us', 1_000, ['two', 'old'])])

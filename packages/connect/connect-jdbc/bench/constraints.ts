@@ -1,5 +1,6 @@
-// Rows per second of the sink for four tables with unique indexes and foreign keys, in a database that is 5 ms away:
-// node bench/constraints.ts [postgres|mysql|mariadb] [ROWS] [--json]. It needs `npm run setup -- servers`.
+// Measures the sink's rows per second for four tables with unique indexes and foreign keys, with 5 ms of latency to the
+// database. Requires `npm run setup -- servers`.
+// Usage: node bench/constraints.ts [postgres|mysql|mariadb] [ROWS] [--json]
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Server } from 'node:net'
 import { parseArgs } from 'node:util'

@@ -1,4 +1,4 @@
-// Workers and databases that are killed at random moments: in the end the table has what the topic says, and the other way round.
+// Kills workers and databases at random moments, then checks that tables and topics match, for both sink and source.
 import type { ChildProcess } from 'node:child_process'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
@@ -55,7 +55,7 @@ describe.skipIf(!HAS_SERVERS)('while the worker and the database are killed', ()
 
   async function query(sql: string): Promise<readonly Readonly<Record<string, unknown>>[]> {
     const client = new Client({ connectionString: server.settings['URL'] as string })
-    // The server is killed under open connections.
+    // Ignore connection errors: the test kills the server while connections are open.
     client.on('error', () => undefined)
     await client.connect()
     try {
@@ -114,7 +114,7 @@ describe.skipIf(!HAS_SERVERS)('while the worker and the database are killed', ()
     await query('CREATE TABLE events (id SERIAL PRIMARY KEY, note TEXT)')
     const insert = (count: number): Promise<unknown> =>
       query(`INSERT INTO events (note) SELECT 'x' FROM generate_series(1, ${count})`)
-    /** Until the database is killed. */
+    /** Inserts rows `times` times, or until the database is killed. */
     const insertOften = async (times: number): Promise<void> => {
       for (let time = 0; time < times; time++) await insert(draw(1, 300))
     }

@@ -157,7 +157,7 @@ describe.skipIf(!HAS_SERVERS)('PostgreSQL', () => {
     const putting = run.put([1, 2].map((id) => keyed('locked', id, { schema, value: { name: 'new' } })))
     const waiting = `SELECT count(*) AS n FROM pg_locks WHERE NOT granted`
     await expect.poll(async () => (await database.query(waiting))[0]).toEqual({ n: '1' })
-    // The database ends one of the two transactions, mostly that of the sink, which has waited longer.
+    // The database aborts one of the two transactions, usually the sink's, which has waited longer.
     await other.query(`UPDATE locked SET name = 'other' WHERE id = 1`).catch(() => undefined)
     await other.query('COMMIT')
     await other.end()
@@ -201,7 +201,8 @@ describe.skipIf(!HAS_SERVERS)('PostgreSQL', () => {
   it('widens a column that somebody else has just widened too little', async () => {
     await database.query('CREATE TABLE contested (id INTEGER PRIMARY KEY, name VARCHAR(3), flag BOOLEAN)')
     const migrations: Promise<unknown>[] = []
-    // The first record is rejected while the sink holds the table, so that the migration comes right after its transaction.
+    // Start the migration when the first record is rejected. The sink still holds the table lock then, so the migration
+    // runs right after the sink's transaction.
     const reject = async (): Promise<void> => {
       if (migrations.push(database.query('ALTER TABLE contested ALTER name TYPE VARCHAR(4)')) > 1) return
       await expect.poll(() => database.query('SELECT 1 FROM pg_locks WHERE NOT granted')).toHaveLength(1)

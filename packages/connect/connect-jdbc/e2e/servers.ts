@@ -25,7 +25,7 @@ export interface ServerDatabase extends TestDatabase {
 
 type Name = 'postgres' | 'mysql' | 'mariadb'
 
-/** A real server for the tests of a file, which begin with what every server must do. */
+/** Starts a real server for a test file, and registers the tests that every server must pass. */
 export function useServer(name: Name, ...statements: readonly string[]): ServerDatabase {
   const database = {} as ServerDatabase
   beforeAll(async () => {
@@ -109,7 +109,7 @@ type Answer = Awaited<ReturnType<TestDatabase['query']>>
 
 async function queryPostgres(login: ServerDatabase['login'], sql: string): Promise<Answer> {
   const client = new Client({ ...login, types: { getTypeParser: () => (text: string) => text } })
-  // The server may be killed under open connections.
+  // Ignore connection errors: a test may kill the server while connections are open.
   client.on('error', () => undefined)
   await client.connect()
   try {

@@ -4,7 +4,7 @@ import { type Address, parseConnectionUrl } from './database/connection-url.ts'
 import { Session } from './database/session.ts'
 import { offsetMs } from './times.ts'
 
-/** The keys that the sink and the source share. */
+/** The settings that the sink and the source share. */
 export const CONNECTION_KEYS = {
   'connection.url': {
     type: 'STRING',
@@ -87,10 +87,13 @@ export function connectionProblems(config: ConnectionConfig): readonly ConfigPro
 /** How long validation waits for the database. */
 const VALIDATION_TIMEOUT_MS = 5_000
 
-/** Reports it if the database rejects the connection. An unreachable one is not an error, because tasks wait for it. */
+/**
+ * Reports a problem if the database rejects the connection. An unreachable database is not an error, because tasks wait
+ * for it.
+ */
 export async function authenticationProblems(config: ConnectionConfig): Promise<readonly ConfigProblem[]> {
   const address = parseAddress(config)
-  // A file has no authentication, and opening it would create it.
+  // SQLite has no authentication, and connecting would create the database file.
   if (address.product === 'sqlite') return []
   const session = new Session(address)
   const opened = session.open().then(

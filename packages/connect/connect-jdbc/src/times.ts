@@ -2,18 +2,21 @@
 export interface Instant {
   /** Milliseconds since 1970. */
   readonly ms: number
-  /** The nanoseconds after this millisecond. */
+  /** The nanoseconds within that millisecond. */
   readonly nanos: number
 }
 
 const DAY_MS = 86_400_000
-/** Sources write the extreme 64-bit values for infinity, in their unit, or what Java makes of it. Databases have no later times of their own. */
+/**
+ * Times at or beyond this value mean infinity, which sources encode as an extreme 64-bit value or Java's equivalent. No
+ * database has real times this late.
+ */
 const INFINITY_MS = 9_223_372_036_854_776
 const INFINITY_DAYS = 2_146_033_979
-/** What `Date` can hold. */
+/** The latest time that a `Date` can represent. */
 const MAX_MS = 8.64e15
 
-/** The moment so many units after 1970, where `perMs` units are a millisecond. */
+/** Converts a count of units since the epoch to an instant. `perMs` is the number of units per millisecond. */
 export function fromEpochUnits(units: number | bigint, perMs: 1 | 1_000 | 1_000_000): Instant {
   if (typeof units === 'number' && perMs === 1) return { ms: Math.floor(units), nanos: 0 }
   if (typeof units === 'number' && Number.isSafeInteger(units)) {
@@ -25,17 +28,17 @@ export function fromEpochUnits(units: number | bigint, perMs: 1 | 1_000 | 1_000_
   return { ms: Number((all - rest) / per), nanos: Number(rest) * (1_000_000 / perMs) }
 }
 
-/** The number of complete units since 1970. */
+/** Converts an instant to whole units since the epoch. `perMs` is the number of units per millisecond. */
 export function toEpochUnits({ ms, nanos }: Instant, perMs: 1 | 1_000 | 1_000_000): number | bigint {
   if (perMs === 1 && Number.isSafeInteger(ms)) return ms
   const units = BigInt(ms) * BigInt(perMs) + BigInt(Math.floor(nanos / (1_000_000 / perMs)))
   return Number.isSafeInteger(Number(units)) ? Number(units) : units
 }
 
-/** Caches the day of the last text. Most times of a batch are from the same day, and `toISOString` is slow. */
+/** Caches the most recently formatted date. Most times in a batch are from the same day, and `toISOString` is slow. */
 const lastDay = { days: Number.NaN, text: '' }
 
-/** `2024-02-12 10:11:12.123456`: the moment as a local time in the zone. */
+/** Formats an instant as a local time in `zone`, such as `2024-02-12 10:11:12.123456`. */
 export function dateTimeText({ ms, nanos }: Instant, zone = 'UTC'): string {
   if (Math.abs(ms) >= INFINITY_MS) return ms > 0 ? 'infinity' : '-infinity'
   const local = ms + offsetMs(zone, ms)
@@ -55,7 +58,8 @@ function clockText(ms: number, nanos: number): string {
 
 export function dateText(days: number): string {
   if (Math.abs(days) >= INFINITY_DAYS) return days > 0 ? 'infinity' : '-infinity'
-  // The calendar repeats after an era of 400 years. `Date` ends before the dates of some databases do.
+  // Some databases support dates beyond the range of `Date`, so shift by 400-year eras, after which the calendar
+  // repeats.
   const eras = Math.floor(days / ERA_DAYS)
   const date = new Date((days - eras * ERA_DAYS) * DAY_MS)
   const year = date.getUTCFullYear() + eras * 400
@@ -65,10 +69,10 @@ export function dateText(days: number): string {
 
 const ERA_DAYS = 146_097
 
-/** More than MySQL's longest time, 838:59:59. */
+/** Just above MySQL's maximum TIME value, 838:59:59. */
 const LONG_TIME_MS = 839 * 3_600_000
 
-/** `10:11:12.123456` for the time since midnight. As MySQL has them, it may be negative or longer than a day. */
+/** Formats a time since midnight, such as `10:11:12.123456`. As in MySQL, it may be negative or exceed one day. */
 export function timeText(time: Instant): string {
   const { ms, nanos } = time
   // Some applications write a full timestamp, of which only the time of day is used.
@@ -81,8 +85,8 @@ const DATE_TIME =
   /^([+-]?\d{4,})-(\d\d)-(\d\d)(?:[T ](\d\d):(\d\d)(?::(\d\d)(?:\.(\d{1,9})\d*)?)?)?\s*(Z|[+-]\d\d(?::?\d\d){0,2})?( BC)?$/i
 
 /**
- * Reads a date with or without a time, as databases and ISO 8601 write it: the latter has a year 0, and negative ones before it. Text without an offset is a local time in `zone`. Null if it is something
- * else, or a day that does not exist.
+ * Parses a date with an optional time, in database or ISO 8601 format. ISO 8601 has a year 0 and negative years. Text
+ * without a UTC offset is a local time in `zone`. Returns null for other text and for dates that do not exist.
  */
 export function parseDateTime(text: string, zone = 'UTC'): Instant | null {
   if (text === 'infinity') return { ms: 9223372036825200000, nanos: 0 }
@@ -102,7 +106,7 @@ export function parseDateTime(text: string, zone = 'UTC'): Instant | null {
   return { ms: local - resolveOffset(offset, local, zone), nanos: Number(digits.slice(3)) }
 }
 
-/** Whether text that `parseDateTime` can read names an offset from UTC, so that it is the same moment everywhere. */
+/** Whether a date-time string includes a UTC offset, and so denotes an instant. */
 export function hasOffset(text: string): boolean {
   return /\d\d:\d\d.*(?:Z|[+-]\d\d(?::?\d\d)*)$/i.test(text)
 }
@@ -125,8 +129,8 @@ function localOffsetMs(zone: string, localMs: number): number {
 }
 
 /**
- * Returns the instant before which no local time will occur again. That is `now`, except in the hour that the end of
- * daylight saving time is about to repeat, where it is the start of that hour.
+ * Returns the instant up to which local times will never recur. That is usually `now`. During an hour that will repeat
+ * when daylight saving time ends, it is the start of that hour.
  */
 export function settledUntil(now: Instant, zone: string): Instant {
   const offset = offsetMs(zone, now.ms)
@@ -138,7 +142,10 @@ export function settledUntil(now: Instant, zone: string): Instant {
 
 interface Clock {
   readonly format: Intl.DateTimeFormat
-  /** Caches the last result: most records of a batch are from the same quarter of an hour, in which offsets do not change. */
+  /**
+   * The quarter hour of the cached offset. Offsets do not change within a quarter hour, and most records of a batch
+   * fall in the same one.
+   */
   quarter: number
   offsetMs: number
 }

@@ -153,7 +153,7 @@ describe('the settings', () => {
 })
 
 describe('a new connector', () => {
-  /** A PostgreSQL that answers each login with an error, or ends the connection. */
+  /** Starts a fake PostgreSQL server that rejects each login with an error code, or closes the connection. */
   async function start(code: string | null): Promise<{ readonly server: Server; readonly url: string }> {
     const server = createServer((socket) => {
       const fields = Buffer.from(`SFATAL\0C${code}\0Mpassword authentication failed for user "ada"\0\0`)
@@ -196,7 +196,7 @@ it('writes and reads times before 1970, before Christ, after 9999 and in other z
     }
   expect(dateTimeText({ ms: -62_200_000_000_000, nanos: 0 })).toBe('0003-12-17 14:13:20.000 BC')
   expect(dateText(19_765)).toBe('2024-02-12')
-  // The last day of PostgreSQL, and infinity.
+  // PostgreSQL's maximum date, followed by positive and negative infinity.
   expect([2_145_042_905, 2_146_033_979, -(2 ** 31)].map(dateText)).toEqual(['5874897-12-31', 'infinity', '-infinity'])
   for (const [text, written] of [
     ['-0043-03-15T12:00:00.5Z', '0044-03-15 12:00:00.500 BC'],
@@ -206,7 +206,7 @@ it('writes and reads times before 1970, before Christ, after 9999 and in other z
   ] as const)
     expect(dateTimeText(parseDateTime(text) as Instant)).toBe(written)
   expect(parseDateTime('2024-02-30')).toBeNull()
-  // In New York clocks show 1:30 twice on this day: the first one counts.
+  // In New York, 1:30 occurs twice on this day. The earlier instant is used.
   expect(parseDateTime('2024-11-03 01:30:00', 'America/New_York')).toEqual({
     ms: Date.UTC(2024, 10, 3, 5, 30),
     nanos: 0,

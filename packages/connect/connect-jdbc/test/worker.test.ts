@@ -1,4 +1,4 @@
-// Both connectors in a worker, with converters, a transformation and stored offsets.
+// Tests both connectors in a worker, with converters, a transformation and stored offsets.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -6,7 +6,7 @@ import { type Flavour, rowsOf, useDatabase } from './databases.ts'
 describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour) => {
   const database = useDatabase(flavour)
   beforeAll(async () => {
-    // With the least that a server writes about tables, their columns must be known from the statements.
+    // With minimal row metadata in the binlog, the connector must derive the columns from DDL statements.
     await database.run(`SET GLOBAL binlog_row_metadata = ${flavour === 'mysql' ? 'MINIMAL' : 'NO_LOG'}`)
   })
 
@@ -129,7 +129,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     expect((await second.take(3)).map((record) => record.key?.value)).toEqual([key, key, key])
   })
 
-  // Servers on Windows are set to this by default.
+  // This setting is the default on Windows.
   it('knows a table whose name a statement writes in capitals, with lower_case_table_names=1', async (context) => {
     const [server] = await database.run('SELECT @@lower_case_table_names AS mode')
     context.skip(server?.['mode'] !== 1)

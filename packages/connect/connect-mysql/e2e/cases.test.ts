@@ -1,4 +1,4 @@
-// Failures that users of other connectors have reported, against real servers.
+// Tests for failures that users of other connectors have reported. They run against real servers.
 import { HAS_SERVERS } from '@millrace/test-servers'
 import { describe, expect, it } from 'vitest'
 import { idsOf, valueOf } from '../../cdc/test/records.ts'
@@ -7,7 +7,7 @@ import { type Flavour, rowsOf, stateOf, useDatabase } from './databases.ts'
 describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour) => {
   const database = useDatabase(flavour)
 
-  /** Ends other connections whose command fits. */
+  /** Kills the other connections whose command starts with `command`. */
   async function cut(command: string): Promise<void> {
     const found = await database.run(
       `SELECT ID FROM information_schema.PROCESSLIST WHERE COMMAND LIKE '${command}%' AND ID <> CONNECTION_ID()`,
@@ -15,7 +15,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     for (const { ID } of found) await database.run(`KILL ${ID}`).catch(() => undefined)
   }
 
-  /** Where the binlog ends. */
+  /** Returns the current end of the binlog. */
   async function position(): Promise<{ readonly file: string; readonly pos: number }> {
     const [row] = await database.run(flavour === 'mysql' ? 'SHOW BINARY LOG STATUS' : 'SHOW MASTER STATUS')
     return { file: String(row?.['File']), pos: Number(row?.['Position']) }
@@ -49,7 +49,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     await database.run('INSERT INTO stale.t VALUES (1)', 'ALTER TABLE stale.t ADD note text', 'FLUSH TABLES')
     await first.take(1)
     const end = (await position()).pos
-    // Waits for a record that does not come, until the offset has passed the statements.
+    // Keep polling until the offset has passed the statements. No record is expected.
     const passed = async (): Promise<unknown> => {
       await first.take(1, 200).catch(() => undefined)
       await first.commit()
@@ -107,7 +107,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
       const offsets = [...first.offsets]
       expect(rowsOf([...early, ...(await first.take(1))])).toEqual(wanted)
       await first.stop()
-      // From before the statement, when the table already has the new labels.
+      // Restart from an offset before the ALTER statement, although the table already has the new labels.
       await using second = await database.source('labels', {}, { offsets })
       expect(rowsOf(await second.take(1))).toEqual(wanted.slice(1))
     },

@@ -14,7 +14,7 @@ import { mariadb, mysql } from '../src/connector.ts'
 
 export type Flavour = 'mysql' | 'mariadb'
 
-/** A real server for the tests of a suite, which runs from before the first one until after the last one. */
+/** Starts a real server before a suite's tests, and stops it afterwards. */
 export function useDatabase(flavour: Flavour): TestDatabase {
   const database = new TestDatabase(flavour)
   beforeAll(() => database.start())
@@ -22,7 +22,6 @@ export function useDatabase(flavour: Flavour): TestDatabase {
   return database
 }
 
-/** A real server, and what a test needs of it. */
 export class TestDatabase {
   private readonly flavour: Flavour
   private readonly connector: SourceConnector<typeof mysql.config>
@@ -54,10 +53,10 @@ export class TestDatabase {
       user: USER,
       password: PASSWORD,
       charset: 'utf8mb4',
-      // Only the connector uses TLS, because tests open thousands of these connections.
+      // Tests open thousands of these connections, so they skip TLS. Only the connector uses it.
       allowPublicKeyRetrieval: true,
     })
-    // The server is killed under open connections.
+    // Ignore connection errors: tests kill the server while connections are open.
     connection.on('error', () => undefined)
     return connection
   }
@@ -98,12 +97,12 @@ export class TestDatabase {
   }
 }
 
-/** The rows after the changes. */
+/** Returns the after image of each change record. */
 export function rowsOf(records: readonly SourceRecord[]): readonly ChangeValue['after'][] {
   return records.map((record) => valueOf(record)?.after ?? null)
 }
 
-/** What a reader who keeps the last value of each key has at the end. */
+/** Returns the last value of each key, as a consumer would end up with. */
 export function stateOf(records: readonly SourceRecord[]): ReadonlyMap<string, ChangeValue['after']> {
   const state = new Map<string, ChangeValue['after']>()
   for (const record of records) {

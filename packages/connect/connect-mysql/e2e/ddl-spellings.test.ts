@@ -35,7 +35,7 @@ describe.skipIf(!HAS_SERVERS)('mariadb without row metadata', () => {
     expect(row).toEqual({ id: 1, a: 'é' })
   })
 
-  /** The connector reads the statements only after the last one. */
+  /** Runs all the statements before the connector reads any of them. */
   async function lateRow(create: string, ...statements: readonly string[]) {
     await database.run('SET GLOBAL binlog_row_metadata = DEFAULT')
     await database.empty('shop')

@@ -1,4 +1,4 @@
-// What users of Debezium know: incremental snapshots while changes continue, the topic with statements, and heartbeats.
+// Tests Debezium features: incremental snapshots during streaming, the schema change topic, and heartbeats.
 import type { Properties, SourceRecord, SourceRun } from '@millrace/connect'
 import { HAS_SERVERS } from '@millrace/test-servers'
 import { describe, expect, it, vi } from 'vitest'
@@ -16,7 +16,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
 
   const SIGNALS = 'signals (id varchar(42) PRIMARY KEY, type varchar(32), data text)'
 
-  /** Starts a connector that reads no rows by itself. */
+  /** Starts a connector without an initial data snapshot. */
   async function start(name: string, offsets: SourceRun['offsets'] = [], more: Properties = {}): Promise<SourceRun> {
     const settings = { 'snapshot.mode': 'no_data', 'signal.data.collection': `${name}.signals`, ...more }
     const run = await database.source(name, { ...settings, 'incremental.snapshot.chunk.size': '10' }, { offsets })
@@ -29,7 +29,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     await database.run(`INSERT INTO ${name}.signals VALUES (uuid(), 'execute-snapshot', '${data}')`)
   }
 
-  /** The next records of tables, without those of the signals. */
+  /** Returns the next records, except those of the signaling table. */
   async function take(run: SourceRun, count: number): Promise<readonly SourceRecord[]> {
     const records: SourceRecord[] = []
     while (records.length < count)
@@ -81,7 +81,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
 
   it.runIf(flavour === 'mariadb')('fails at a row that cannot be converted, or skips and counts it', async () => {
     await database.empty('bad')
-    // MariaDB gives the existing row an empty value, which is no point.
+    // MariaDB fills the existing row with an empty value, which is not a valid point.
     await database.run(
       `CREATE TABLE bad.${SIGNALS}`,
       'CREATE TABLE bad.t (id int PRIMARY KEY) SELECT 2 AS id',
@@ -172,7 +172,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
       'ALTER TABLE live.t ADD more int',
       "INSERT INTO live.t VALUES (5000, 'last', 1)",
     )
-    // The row of the second table comes when those of the first one are complete.
+    // Queue a second table as an end marker: its row arrives once the first table is complete.
     await order('live', ['live.last'])
     const records: SourceRecord[] = []
     while (records.at(-1)?.topic !== 'shop.live.last') records.push(...(await take(run, 1)))

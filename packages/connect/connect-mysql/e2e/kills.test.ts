@@ -1,4 +1,4 @@
-// Workers and databases that are killed while rows change: at the end the topics have every change once.
+// Kills workers and databases while rows change, then checks that the topics have every change exactly once.
 import type { ChildProcess } from 'node:child_process'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
@@ -13,7 +13,7 @@ import { type Flavour, useDatabase } from './databases.ts'
 const SEED = Number(process.env['MILLRACE_SEED'] ?? 1)
 const PLUGIN = fileURLToPath(new URL('../src/index.ts', import.meta.url))
 const ROUNDS = 2 * inject('depth')
-/** Rows that are there before the connector. */
+/** The number of rows that exist before the connector starts. */
 const OLD_MOVES = 5_000
 
 describe.skipIf(!HAS_SERVERS).each<Flavour>(['mariadb', 'mysql'])('%s', (flavour) => {
@@ -90,13 +90,13 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mariadb', 'mysql'])('%s', (flavour
     const config = { 'connector.class': flavour, ...database.config('bank'), 'exactly.once.support': 'required' }
     await configure(worker, 'bank', config)
 
-    // The snapshot begins again.
+    // Kill the worker during the snapshot, so that the snapshot starts over.
     await expect.poll(async () => (await changesIn('shop.bank.moves')).length).toBeGreaterThan(0)
     await killWorker()
     await startWorker()
     const idsOf = async (...kinds: readonly string[]): Promise<readonly number[]> =>
       (await changesIn('shop.bank.moves')).flatMap(({ op, after }) => (kinds.includes(op) ? (after?.id ?? []) : []))
-    // Until the snapshot is complete each kill would begin it again, and no row would come from the log.
+    // Wait for the snapshot to complete. Otherwise each kill would restart it, and no row would come from the binlog.
     const isLogged = async (): Promise<boolean> => {
       await write(1)
       return (await idsOf('c')).length > 0

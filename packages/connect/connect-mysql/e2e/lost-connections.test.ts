@@ -1,4 +1,4 @@
-// A server that restarts, is full or ends a session must not end the task.
+// The task must survive a server restart, a connection limit and a killed session.
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer } from 'node:net'
 import type { Properties } from '@millrace/connect'

@@ -1,4 +1,4 @@
-// Where the connector begins: on another server, without the binlog, and with few rights.
+// Tests the start position after a failover, with a purged binlog, and with limited privileges.
 import { HAS_SERVERS } from '@millrace/test-servers'
 import { describe, expect, it } from 'vitest'
 import { idsOf, valueOf } from '../../cdc/test/records.ts'
@@ -7,7 +7,10 @@ import { type Flavour, rowsOf, stateOf, useDatabase } from './databases.ts'
 describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour) => {
   const database = useDatabase(flavour)
 
-  /** Removes all binlogs but the last one. The server keeps a log that a connector was reading, until it notices that the connector is gone. */
+  /**
+   * Purges all binlogs but the last. This can take a while: the server keeps a log until it notices that its reader is
+   * gone.
+   */
   async function purgeLogs(): Promise<void> {
     const names = async (): Promise<readonly unknown[]> =>
       (await database.run('SHOW BINARY LOGS')).map((log) => log['Log_name'])

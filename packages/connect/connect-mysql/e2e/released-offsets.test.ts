@@ -1,4 +1,4 @@
-// Offsets in the form in which the released versions have stored them. Only their positions come from the server of the test.
+// Tests offsets in the formats that earlier releases stored. Only the binlog positions come from the test server.
 import type { SourceMap, SourceRecord } from '@millrace/connect'
 import { HAS_SERVERS } from '@millrace/test-servers'
 import { beforeEach, describe, expect, it } from 'vitest'
@@ -12,7 +12,7 @@ const COLUMNS = [
 const ADDED = { name: 'b', type: 'int', charset: null, isOptional: true, default: null }
 const UNKNOWN = { columns: [], key: [], isExpected: true }
 
-/** What a version has that the others lack. */
+/** The offset fields that differ between releases. */
 const RELEASES = [
   { release: 'bfbfe45b', table: {}, column: {}, transaction: {} },
   {
@@ -32,7 +32,7 @@ const RELEASES = [
 describe.skipIf(!HAS_SERVERS)('mariadb', () => {
   const database = useDatabase('mariadb')
 
-  /** Runs statements, and returns the position behind them. */
+  /** Runs statements, and returns the binlog position after them. */
   async function sql(...statements: readonly string[]): Promise<SourceMap> {
     const [log] = await database.run('USE shop', ...statements, 'SHOW MASTER STATUS')
     const [set] = await database.run('SELECT @@GLOBAL.gtid_binlog_pos AS gtids')
@@ -52,7 +52,10 @@ describe.skipIf(!HAS_SERVERS)('mariadb', () => {
       )
     })
 
-    /** The next changes of `t` after an offset, and versions that follow the one of the snapshot. */
+    /**
+     * Resumes from an offset and returns the next changes of `t`. `later` lists the table versions stored after the
+     * snapshot's.
+     */
     async function changes(
       count: number,
       offset: SourceMap,

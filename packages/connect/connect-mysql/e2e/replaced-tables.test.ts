@@ -1,4 +1,5 @@
-// A name gets another table, as migration tools do it. The binlog has no names of columns here, which is the default of both servers.
+// Tests tables that are swapped in under an existing name, as migration tools do. The binlog has no column names here,
+// which is the default on both servers.
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Properties, SourceContext, SourcePosition, SourceRecord, SourceRun } from '@millrace/connect'
 import { HAS_SERVERS } from '@millrace/test-servers'
@@ -33,7 +34,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mariadb', 'mysql'])('%s', (flavour
       { offsets },
     )
 
-  /** The records of all that has happened until now, with the last chunk of each replaced table. */
+  /** Returns the records of all changes so far, including the last chunk of each replaced table. */
   async function caughtUp(run: SourceRun): Promise<readonly SourceRecord[]> {
     await sql(`INSERT INTO marks VALUES (${++marks})`)
     const records: SourceRecord[] = []
@@ -46,7 +47,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mariadb', 'mysql'])('%s', (flavour
     }
   }
 
-  /** Runs the connector until it has read all, and stops it. */
+  /** Runs the connector until it has caught up, then stops it. */
   async function session(offsets: readonly SourcePosition[], more: Properties = {}) {
     await using run = await source(offsets, more)
     await expect.poll(() => run.reports.statuses[0], { interval: 10 }).toMatch(/^reading changes/)
@@ -188,7 +189,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mariadb', 'mysql'])('%s', (flavour
     `INSERT INTO copy VALUES ${Array.from({ length: rows }, (_, at) => `(${at + 1}, 0)`).join()}`,
   ]
 
-  /** The offsets after the truncation and the first three rows of a table with six. */
+  /** Returns the offsets after the truncate event and the first three of the table's six rows. */
   async function halfRead(): Promise<readonly SourcePosition[]> {
     const offsets = await begin()
     await sql(...filled(6), ...SWAP)
@@ -254,7 +255,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mariadb', 'mysql'])('%s', (flavour
     const records: SourceRecord[] = []
     while (records.at(-1)?.topic !== 'shop.shop.marks') records.push(...(await run.take(1)))
     await other.query(end)
-    // No further change wakes the connector.
+    // The connector must retry the chunk by itself, with no further change to wake it.
     expect(words([...records.slice(0, -1), ...(await run.take(rest.split('r').length - 1))])).toBe(rest)
     await expect.poll(() => run.reports.statuses[0]).not.toContain('again')
   })
@@ -334,7 +335,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mariadb', 'mysql'])('%s', (flavour
     let { offsets, records: all } = await session([])
     const columns = ['a']
     let next = 1
-    /** Each value encodes its row and column, so that a wrong name shows. */
+    /** Each value encodes its row and column, which exposes values under the wrong column name. */
     const valueAt = (id: number, column: string): number => id * 1_000 + (column === 'a' ? 9 : Number(column.slice(1)))
     const insert = (table: string, id = ++next): string =>
       `INSERT INTO ${table} (id, ${columns.join()}) VALUES (${id}, ${columns.map((name) => valueAt(id, name)).join()})`
@@ -362,7 +363,8 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mariadb', 'mysql'])('%s', (flavour
           if (record.topic === 'shop.shop.t') all = [...all, record]
           else isEnd = idsOf([record])[0] === marks
         }
-        // Half of the time the connector no longer knows the copy, as after many statements about other tables.
+        // In every other round, make the connector forget the copied table, as it would after many DDL statements on
+        // other tables.
         offsets = run.offsets.filter(({ sourcePartition: { table } }) => table !== 'shop.copy' || round % 2 === 0)
       }
       await sql(...statements.slice(cut))

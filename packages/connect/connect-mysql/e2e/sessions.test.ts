@@ -70,7 +70,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     await create('formats')
     const run = await database.source('formats', { 'table.include.list': 'formats.orders' })
     await run.take(1)
-    // Changes of tables that are not read do no harm.
+    // Statement-based changes to tables that are not captured are harmless.
     await database.run('SET binlog_format = STATEMENT', 'INSERT INTO formats.other VALUES (1)')
     await database.run("INSERT INTO formats.orders VALUES (3, 'new', 1)")
     expect(rowsOf(await run.take(1))).toMatchObject([{ id: 3 }])

@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest'
 import { idsOf } from '../../cdc/test/records.ts'
 import { type Flavour, useDatabase } from './databases.ts'
 
-/** More than the connector reads ahead, so that the snapshot has not begun with the next table. */
+/** More rows than the connector reads ahead, so that the snapshot has not started the next table yet. */
 const ROWS = 4_000
 
 describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour) => {
@@ -31,14 +31,14 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     )
     await using run = await database.source('altered')
     await run.take(2)
-    // Nobody has to wait until the other tables are read.
+    // The statement must not be blocked while the snapshot reads other tables.
     await database.run('SET lock_wait_timeout = 5', statement)
     const found = [...idsOf(await run.take(ROWS - 1))]
     while (found.at(-1) !== -1) found.push(...idsOf(await run.take(1)))
     expect(found).toHaveLength(statement.startsWith('DROP') ? ROWS : ROWS + 1)
   })
 
-  /** The ids until the row 4, which is written when the snapshot is done. */
+  /** Returns the IDs up to row 4, which is inserted after the snapshot completes. */
   async function idsUntilEnd(run: SourceRun, name: string): Promise<ReadonlySet<unknown>> {
     const ids = [...idsOf(await run.take(1))]
     await database.run(`INSERT INTO ${name}.t VALUES (4)`)

@@ -1,4 +1,5 @@
-// The connector resumes from the offsets of Debezium, which count the events since the beginning of a transaction, and the rows of the next event.
+// Tests resuming from Debezium's offsets. They count the events since the start of a transaction, plus the rows of the
+// next event.
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { SourceMap } from '@millrace/connect'
 import { HAS_SERVERS } from '@millrace/test-servers'
@@ -9,7 +10,7 @@ import { type Flavour, useDatabase } from './databases.ts'
 describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour) => {
   const database = useDatabase(flavour)
 
-  /** The end of the binlog, as Debezium has it in the offsets of the next transaction. */
+  /** Returns the end of the binlog, in the form that Debezium would store for the next transaction. */
   async function end(): Promise<SourceMap> {
     const isMySql = flavour === 'mysql'
     const [log] = await database.run(isMySql ? 'SHOW BINARY LOG STATUS' : 'SHOW MASTER STATUS')
@@ -41,7 +42,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     await database.run('ALTER TABLE altered.t ADD COLUMN note text')
     const { pos = null } = await end()
     await database.run('INSERT INTO altered.t (id) VALUES (1), (2)')
-    // For MariaDB, Debezium counts on after the statement, also its heartbeats.
+    // For MariaDB, Debezium keeps counting events after the statement, including heartbeats.
     const offset = flavour === 'mysql' ? { ...before, pos } : { ...before, event: 7 }
     expect(await idsAfter('altered', offset, 2)).toEqual([1, 2])
   })

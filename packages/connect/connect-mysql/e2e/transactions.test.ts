@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { idsOf } from '../../cdc/test/records.ts'
 import { type Flavour, useDatabase } from './databases.ts'
 
-/** Statements after which MariaDB writes what was rolled back into the binlog, and then that it was. */
+/** Statements that make MariaDB write rolled-back rows to the binlog, followed by the rollback. */
 const ROLLED_BACK = {
   'a temporary table': [
     'BEGIN',
@@ -149,7 +149,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
       await first.commit()
       await first.stop()
 
-      // The binlog of a replica without binlog_rows_query_log_events has the same transaction.
+      // Simulate a replica that logs the same transaction without binlog_rows_query_log_events.
       const next = `${uuid}:${Number(/\d+$/.exec(gtids)?.[0]) + 1}`
       await database.run(
         'SET sql_log_bin = 0',

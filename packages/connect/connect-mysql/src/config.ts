@@ -28,7 +28,7 @@ export const CONFIG = {
       'required',
       'verify_ca',
       'verify_identity',
-      // The values of the MariaDB connector.
+      // The spellings that the MariaDB connector uses.
       'disable',
       'trust',
       'verify-ca',

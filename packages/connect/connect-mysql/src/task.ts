@@ -62,7 +62,7 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
   private charsets!: Charsets
   private queries: Database | null = null
   private versions: TableVersions | null = null
-  /** Where to resume; null for a snapshot. */
+  /** The position to resume streaming from, or null if a snapshot is needed. */
   private position: BinlogPosition | null = null
   /** Where streaming starts after an interrupted snapshot. */
   private since: BinlogPosition | null = null
@@ -170,7 +170,7 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
     const [position, versions] = [parsePosition(offset), this.versions as TableVersions]
     const tables = async (): Promise<readonly CurrentTable[]> =>
       (await readTables(database)).filter(({ path }) => this.includes(path))
-    // The schema history is lost or wrong: the current structures apply from here on.
+    // The recovery modes replace a lost or wrong schema history with the current table structures.
     if (mode === 'recovery' || mode === 'schema_only_recovery')
       for (const { path, shape } of await tables()) versions.add(path, shape, position)
     else await versions.takeOver(async () => (await tables()).map(({ path }) => path), position)
@@ -308,7 +308,10 @@ function dumpOptions(config: MySqlConfig, charsets: Charsets, serverId: number |
   }
 }
 
-/** How long the next incremental snapshot chunk must wait, as for a locked table; null if none is due. */
+/**
+ * The time until the next incremental snapshot chunk may be read, for example after a lock timeout. Null if no chunk is
+ * pending.
+ */
 function chunkWaitMs({ snapshot }: ChangeReader): number | null {
   return snapshot.request === null ? null : Math.max(0, snapshot.notBefore - performance.now())
 }

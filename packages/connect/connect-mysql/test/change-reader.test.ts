@@ -27,7 +27,7 @@ function reader(): ChangeReader {
   return new ChangeReader(deps, startPosition('binlog.000001', 100, `${A}:1-5`))
 }
 
-/** Events that stand one behind the other in the binlog. */
+/** Builds events with consecutive binlog positions. */
 function log(...all: readonly EventData[]): readonly BinlogEvent[] {
   return all.map((data, at) => ({ header: { timestamp: 5, type: 2, serverId: 1, size: 50, end: 150 + at * 50 }, data }))
 }

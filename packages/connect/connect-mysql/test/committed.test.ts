@@ -3,7 +3,7 @@ import { ByteReader } from '../src/binlog/byte-reader.ts'
 import { filterCommitted } from '../src/binlog/committed.ts'
 import type { BinlogEvent, EventData } from '../src/binlog/events.ts'
 
-/** Events of MariaDB: a number is an event with rows of so many bytes, a text a statement. */
+/** Builds MariaDB events. A number becomes a rows event of that many bytes, and a string becomes a statement. */
 function log(...all: readonly (number | string)[]): readonly BinlogEvent[] {
   return all.map((one, at) => {
     const header = { timestamp: 5, type: 2, serverId: 1, size: 10, end: 110 + at * 10 }
@@ -22,7 +22,7 @@ function statement(sql: string): EventData {
   return sql === 'COMMIT' ? { kind: 'commit' } : { kind: 'query', thread: 1, database: '', sql }
 }
 
-/** The sizes of the rows that remain, and how many events there are. */
+/** Filters the events, and returns the sizes of the surviving rows and the total event count. */
 async function remaining(events: readonly BinlogEvent[], maxBytes = 1_000) {
   const found: BinlogEvent[] = []
   const again: number[] = []
@@ -53,7 +53,7 @@ it.each([
   [['BEGIN', 1, 'ROLLBACK TO `unknown`', 'COMMIT'], [1]],
 ])('takes out the rows that were rolled back: %j', async (events, sizes) => {
   expect(await remaining(log(...events))).toEqual({ sizes, again: [], count: events.length })
-  // The same where the transactions do not fit into the memory.
+  // The result is the same when transactions do not fit in memory.
   expect(await remaining(log(...events), 0)).toMatchObject({ sizes, count: events.length })
 })
 

@@ -12,7 +12,10 @@ import { LogCursor } from '../src/changes/cursor.ts'
 const A = '3e11fa47-71ca-11e1-9e33-c80aa9429562'
 const B = '944e6792-fddc-11f1-911f-02fc00000001'
 
-/** A transaction of MySQL: its name, `BEGIN`, a table and its rows, several times, and the commit. Returns the rows that are not skipped, as EVENT:ROW. */
+/**
+ * Feeds a MySQL transaction to the cursor: GTID, `BEGIN`, several pairs of table map and rows, and the commit. Returns
+ * the rows that are not skipped, as EVENT:ROW.
+ */
 function transaction(
   cursor: LogCursor,
   gtid: string | null,
@@ -97,7 +100,7 @@ describe('after a restart', () => {
       return read
     }
     expect(rest({ ...start, rows: 3 })).toEqual(all.slice(3))
-    // Older offsets do not have the number: no row may be missing.
+    // Older offsets have no row count, so all rows are replayed.
     expect(rest(start)).toEqual(all)
   })
 

@@ -6,7 +6,7 @@ import { packets } from '../src/binlog/packets.ts'
 it('waits for the server also if the silence may be longer than a timer can count', async () => {
   const socket = new PassThrough()
   const reading = packets(socket, 3 * (2 ** 31 - 1)).next()
-  // A timer that overflows runs after 1 ms, and so before this one.
+  // An overflowed timer would fire after 1 ms, before this sleep ends.
   await sleep(5)
   socket.write(Buffer.from([1, 0, 0, 0, 42]))
   expect(await reading).toEqual({ done: false, value: [Buffer.from([42])] })

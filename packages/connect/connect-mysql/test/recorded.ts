@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { payloadEvents } from '../src/binlog/compression.ts'
 import { type BinlogEvent, EventDecoder } from '../src/binlog/events.ts'
 
-/** The events that a server has sent, as it sent them. */
+/** Returns raw binlog events that were recorded from a real server. */
 export function recorded(name: 'mysql-9' | 'mariadb-10.11'): readonly Buffer[] {
   const text = readFileSync(join(import.meta.dirname, 'recorded', `${name}.txt`), 'utf8')
   return text
@@ -12,7 +12,7 @@ export function recorded(name: 'mysql-9' | 'mariadb-10.11'): readonly Buffer[] {
     .map((line) => Buffer.from(line, 'base64'))
 }
 
-/** What the events say, with those within compressed transactions. */
+/** Decodes the recorded events, including those inside compressed transactions. */
 export async function decoded(name: Parameters<typeof recorded>[0]): Promise<readonly BinlogEvent[]> {
   const decoder = new EventDecoder(true)
   const events: BinlogEvent[] = []

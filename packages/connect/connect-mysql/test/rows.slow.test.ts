@@ -27,7 +27,7 @@ const charsets = new Charsets({
   standard: 'utf8mb4',
 })
 
-/** The binlog has these types of MariaDB as plain bytes; information_schema knows better. */
+/** These MariaDB types are plain bytes in the binlog, so their real types must come from information_schema. */
 const OWN_TYPES: TableShape = {
   columns: ['own uuid', 'address inet6', 'short inet4'].map((column) => {
     const [name = '', type = ''] = column.split(' ')
@@ -36,7 +36,7 @@ const OWN_TYPES: TableShape = {
   key: [],
 }
 
-/** The changes of a table, read with what the binlog itself records about its columns. */
+/** Decodes a table's changes using the column metadata in the binlog. */
 async function changesOf(server: Parameters<typeof recorded>[0], name: string): Promise<readonly RowChange[]> {
   const tables = new Map<number, { readonly map: TableMap; readonly reader: RowReader }>()
   const changes: RowChange[] = []

@@ -5,7 +5,7 @@ import { readStatement, type Statement, withLowercaseNames } from '../src/statem
 import { parseType } from '../src/tables/sql-type.ts'
 import type { TableShape } from '../src/tables/shape.ts'
 
-/** As MySQL 9 does it. */
+/** Evaluates conditional comments as MySQL 9 does. */
 const runsComment = (version: number, isMariaDbOnly: boolean): boolean => !isMariaDbOnly && version <= 90704
 const read = (sql: string): Statement | null => readStatement(sql, 'shop', runsComment)
 

@@ -25,7 +25,7 @@ function shape(labels: string, ...more: readonly string[]): TableShape {
   return { columns, key: [] }
 }
 
-/** What the binlog has of such a table, with names and labels or without. */
+/** Builds the table map for a table. It includes column names and labels if `isFull` is set. */
 function mapOf({ columns }: TableShape, isFull: boolean): TableMap {
   const mapped = columns.map(({ name, type }): MappedColumn => {
     const isEnum = type.startsWith('enum')
@@ -43,7 +43,7 @@ function mapOf({ columns }: TableShape, isFull: boolean): TableMap {
   return { database: 'test', name: 't', columns: mapped, key: isFull ? [] : null }
 }
 
-/** Versions over a table that is `current` now. Written offsets are there after a restart. */
+/** A fake server whose catalog returns `current`. Stored offsets survive a restart. */
 function server(current: { shape: TableShape | null; fails?: boolean }) {
   const offsets = new Map<string, SourceMap>()
   const queries: string[] = []
@@ -116,7 +116,7 @@ it('rows between two statements have the version between them, although the tabl
 it.each([true, false])(
   'a column has the type of its statement, whenever it is read (names in the binlog: %s)',
   async (isFull) => {
-    // MariaDB says `int(11)` for a column that was added as `int`.
+    // MariaDB reports `int(11)` for a column that was added as `int`.
     const current = { shape: shape("'apple','orange'", 'a int(11)') }
     const { start } = server(current)
     const versions = start()

@@ -1,4 +1,5 @@
-// Tables that are altered, dropped or locked while the connector reads others, and a database whose host vanishes.
+// Tests tables that are altered, dropped or locked while the connector reads other tables, and a database host that
+// vanishes.
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { encodeValue, isUnavailable } from '@millrace/connect'
@@ -8,14 +9,16 @@ import { changeOf, idsOf } from '../../cdc/test/records.ts'
 import { commitUnseen, commitUntil, connectTo, createDatabase, startServer } from './databases.ts'
 
 const ROWS = 4_000
-/** Its rows are more than what the connector reads at once, so the snapshot has not begun with the next tables. */
+/**
+ * A table with more rows than the connector reads at once, so that the snapshot has not started the next tables yet.
+ */
 const LARGE = `CREATE TABLE a (id integer PRIMARY KEY, note text);
   INSERT INTO a SELECT n, repeat('x', 1000) FROM generate_series(1, ${ROWS}) AS n`
 
-/** How long the connector waits for the answer to a query. */
+/** The connector's query timeout. */
 const QUERY_TIMEOUT_MS = 30_000
 
-/** Lets the next timer with this delay fire after a moment. */
+/** Makes the next timer with this delay fire almost immediately. */
 function shortenNextTimer(delayMs: number): Disposable {
   const real = setTimeout
   const spy = vi.spyOn(globalThis, 'setTimeout').mockImplementation((callback, ms, ...args) => {
@@ -82,7 +85,7 @@ it.skipIf(!HAS_SERVERS)(
     const login = { 'database.user': user, 'database.password': 'secret' }
     await using run = await read({ ...login, 'snapshot.mode': 'no_data', 'signal.data.collection': 'public.signals' })
     await commitUntil(run, () => run.reports.statuses.at(-1)?.startsWith('reading changes') === true)
-    // As ALTER TABLE does for as long as it copies the rows.
+    // Lock the table, as ALTER TABLE does while it copies the rows.
     const migration = await connectTo(server, properties['database.dbname'])
     await migration.query('BEGIN; LOCK TABLE large')
     await sql.query(`INSERT INTO signals VALUES ('1', 'execute-snapshot', '{"data-collections": ["public.large"]}')`)
@@ -143,7 +146,7 @@ it.skipIf(!HAS_SERVERS)(
     await expect.poll(() => run.reports.statuses.at(-1)).toMatch(/^reading changes/)
     await database.sql.query('INSERT INTO t VALUES (0)')
     expect(idsOf(await run.take(1))).toEqual([0])
-    // Nobody answers on these connections any more. New ones work.
+    // Make the existing connections unresponsive. New connections still work.
     for (const socket of open) socket.unpipe().pause()
     using _ = shortenNextTimer(QUERY_TIMEOUT_MS)
     await database.sql.query(

@@ -1,4 +1,4 @@
-// Rows and their changes as records: types, old rows, large values, and tables that change their shape.
+// Tests the records for rows and changes: types, before images, large values, and schema changes.
 import type { SourceRecord } from '@millrace/connect'
 import { HAS_SERVERS, type TestServer } from '@millrace/test-servers'
 import { afterAll, beforeAll, expect, it } from 'vitest'
@@ -7,7 +7,7 @@ import { commitUntil, createDatabase, type Database, startServer } from './datab
 
 const BOX: unknown = expect.objectContaining({ extensions: new Map([['type', 'box']]) })
 
-/** Columns with a value, and what Debezium makes of it by default. */
+/** Each column type, with a sample value and Debezium's default representation of it. */
 const VALUES: readonly (readonly [type: string, value: string, expected: unknown])[] = [
   ['smallint', '-32768', -32_768],
   ['bigint', '42', 42],

@@ -1,4 +1,5 @@
-// A migration commits after the connector has found a table in the catalog, and before its DDL names that table.
+// Tests a race: a migration commits after the connector has found a table in the catalog, but before it runs DDL on
+// that table.
 import type { SourceRun } from '@millrace/connect'
 import { HAS_SERVERS, type TestServer } from '@millrace/test-servers'
 import { Client, type QueryConfig } from 'pg'
@@ -22,7 +23,7 @@ afterAll(async () => {
   if (HAS_SERVERS) await server[Symbol.asyncDispose]()
 })
 
-/** Commits `before` and `after` around the next DDL statement that names `one.a`. */
+/** Runs the statements `before` and `after` around the connector's next DDL statement on `one.a`. */
 function interleave(sql: Client, before: string, after = ''): { readonly isDone: boolean } {
   const migration = { isDone: false }
   const migrateAround = async (send: () => unknown): Promise<unknown> => {
@@ -46,7 +47,10 @@ function interleave(sql: Client, before: string, after = ''): { readonly isDone:
   return migration
 }
 
-/** Stops the run after `work`. With `await using`, a SuppressedError would hide the failure of its task. */
+/**
+ * Runs `work` while the connector streams, then stops it. This avoids `await using`, which would hide a task failure in
+ * a SuppressedError.
+ */
 async function whileStreaming(run: SourceRun, work?: () => Promise<void>): Promise<void> {
   try {
     await commitUntil(run, () => run.reports.statuses.some((status) => status.startsWith('reading changes')))
@@ -108,7 +112,7 @@ it.skipIf(!HAS_SERVERS).each([
         skipAhead(1_000)
         return migration.isDone
       })
-      // The lock waits for the end of the connector's transaction.
+      // Take the lock to wait for the connector's transaction to end.
       await sql.query('BEGIN; LOCK TABLE one.a; INSERT INTO one.a VALUES (1)')
       expect((await sql.query('UPDATE one.a SET id = 2')).rowCount).toBe(1)
     })

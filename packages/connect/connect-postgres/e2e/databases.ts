@@ -5,18 +5,21 @@ import { Client } from 'pg'
 import { onTestFinished } from 'vitest'
 import { postgres } from '../src/connector.ts'
 
-/** A database of its own for a test, on a server that tests share. */
+/** A dedicated database for one test, on a shared server. */
 export interface Database extends AsyncDisposable {
   readonly sql: Client
-  /** The settings of a connector that reads it, with the prefix `t`. */
+  /** The settings of a connector that captures this database, with the topic prefix `t`. */
   readonly properties: Readonly<Record<string, string>>
   /** Runs the connector. */
   read(more?: Readonly<Record<string, string>>, options?: SourceRunOptions): Promise<SourceRun>
-  /** Where the slot of the connector is: what was committed before is not sent again. */
+  /** Returns the slot's confirmed LSN. Transactions committed before it are not sent again. */
   confirmed(): Promise<string | undefined>
 }
 
-/** After a slow search for new tables the connector pauses for up to 30 s, and a test may need several searches. */
+/**
+ * The timeout for records. A test may need several searches for new tables, and the connector pauses up to 30 s after a
+ * slow one.
+ */
 const TAKE_MS = 150_000
 
 let created = 0
@@ -65,7 +68,7 @@ export async function createDatabase(server: TestServer, statements: string): Pr
     },
     async [Symbol.asyncDispose]() {
       await sql.end()
-      // The server may have been killed since.
+      // Use a new connection, because the test may have killed the server.
       const admin = await connectTo(server)
       await admin.query('SELECT pg_terminate_backend(active_pid) FROM pg_replication_slots WHERE database = $1', [name])
       await dropSlots(admin, name)
@@ -75,7 +78,7 @@ export async function createDatabase(server: TestServer, statements: string): Pr
   }
 }
 
-/** A slot is in use until its process has noticed that it has to end. */
+/** Drops a database's slots. A slot stays active until its terminated backend exits, so this waits. */
 async function dropSlots(admin: Client, database: string): Promise<void> {
   const text = 'SELECT slot_name AS name, active FROM pg_replication_slots WHERE database = $1'
   for (;;) {
@@ -87,7 +90,10 @@ async function dropSlots(admin: Client, database: string): Promise<void> {
   }
 }
 
-/** Runs statements whose commit is in the log, but waits for a standby that does not exist until the result is disposed. Other sessions need `synchronous_commit = local`. */
+/**
+ * Commits statements so that they are in the WAL but not yet visible. The commit waits for a nonexistent standby until
+ * the result is disposed. Other sessions need `synchronous_commit = local`.
+ */
 export async function commitUnseen(server: TestServer, sql: Client, statements: string): Promise<AsyncDisposable> {
   const configure = async (standbys: string): Promise<void> => {
     await sql.query(`ALTER SYSTEM SET synchronous_standby_names = '${standbys}'`)
@@ -98,7 +104,7 @@ export async function commitUnseen(server: TestServer, sql: Client, statements: 
   await sql.query('SET synchronous_commit TO local')
   await configure('missing')
   const other = await connectTo(server, sql.database)
-  // The setting takes effect a moment later. Only a commit that waits proves it.
+  // The setting takes effect asynchronously, so probe until a commit actually blocks.
   for (let isSet = false; !isSet;) {
     const probe = { isDone: false }
     const probing = other
@@ -119,7 +125,7 @@ export async function commitUnseen(server: TestServer, sql: Client, statements: 
   }
 }
 
-/** Takes what comes until a condition is true, and commits it. */
+/** Consumes and commits records until a condition is true. */
 export async function commitUntil(run: SourceRun, isTrue: () => Promise<boolean> | boolean): Promise<void> {
   while (!(await isTrue())) {
     await run.take(1, 50).catch((error: Error) => {

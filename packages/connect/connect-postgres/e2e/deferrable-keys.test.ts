@@ -13,7 +13,7 @@ const PASS_THROUGH = "UPDATE t SET id = 2 WHERE name = 'a'; UPDATE t SET id = 7 
 const END = "INSERT INTO t VALUES (99, 'end')"
 const TRUNCATIONS = { 'skipped.operations': 'none' }
 
-/** The last record of each key. */
+/** A consumer's copy of the table, which holds the last record of each key. */
 class Copy {
   readonly rows = new Map<number, unknown>()
   readonly operations: string[] = []
@@ -30,14 +30,14 @@ class Copy {
     }
   }
 
-  /** Rejects if the records end before they give the rows of the table. */
+  /** Consumes records until the copy matches the table. Rejects if the records run out first. */
   async catchUp(run: SourceRun, { sql }: Database): Promise<void> {
     const expected = new Set((await sql.query('SELECT * FROM t')).rows)
     await this.readUntil(run, () => isDeepStrictEqual(new Set([...this.rows.values()].filter(Boolean)), expected))
   }
 }
 
-/** Keys and names are so few that rows share keys, and are often equal. */
+/** Generates a transaction from a small set of keys and names, so that rows often share a key or are identical. */
 function randomTransaction(draw: Draw): string {
   const statements = Array.from({ length: draw(1, 6) }, () => {
     const row = `ctid = (SELECT ctid FROM t ORDER BY id, name OFFSET ${draw(0, 4)} LIMIT 1)`
@@ -79,7 +79,7 @@ describe.skipIf(!HAS_SERVERS)('the topic of a table with a deferrable key', () =
     await database.sql.query(`${statements}; ${END}`)
     await copy.catchUp(run, database)
     expect(copy.operations.filter((operation) => operation === 'r')).toHaveLength(3 + reads)
-    // A restart would no longer read the table.
+    // Wait until the offset no longer marks the table as needing a reread.
     await commitUntil(run, () => !JSON.stringify(run.offsets).includes('[0'))
   })
 

@@ -1,4 +1,5 @@
-// A truncate event cascades in a copy that has the source's foreign keys, so the referencing rows have to follow it.
+// If a downstream copy has the source's foreign keys, a truncate event cascades there. So the referencing rows must be
+// sent again after it.
 import type { SourceRun } from '@millrace/connect'
 import { HAS_SERVERS, type TestServer } from '@millrace/test-servers'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
@@ -21,7 +22,7 @@ const TABLES = `
 const SETTINGS = { 'skipped.operations': 'none' }
 const PARENTS_FIRST = ['t folders', 'r folders', 't files', 'r files', 't blocks', 'r blocks']
 
-/** Returns the operations and tables of the next records, and ends the pauses between searches meanwhile. */
+/** Returns the operation and table of each of the next records, skipping the connector's pauses between searches. */
 async function take(run: SourceRun, count: number): Promise<readonly string[]> {
   const texts: string[] = []
   while (texts.length < count) {
@@ -41,7 +42,7 @@ describe.skipIf(!HAS_SERVERS)('referencing tables follow the truncate event of t
   it('if a task stops before it has recorded in the publication that a repeated snapshot is complete', async () => {
     await using database = await createDatabase(server, TABLES)
     await offsetsAfterSnapshot(database)
-    // A start that is interrupted early leaves an empty publication, and no offset.
+    // Simulate a start that was interrupted early, which leaves an empty publication and no offset.
     await database.sql.query('ALTER PUBLICATION dbz_publication DROP TABLE folders, files, blocks')
     await using repeated = await database.read(SETTINGS)
     const rows = (await take(repeated, 6)).filter((text) => text.startsWith('r'))

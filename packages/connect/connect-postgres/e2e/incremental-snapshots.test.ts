@@ -1,4 +1,4 @@
-// Incremental snapshots while changes continue.
+// Tests incremental snapshots that run while changes are streamed.
 import type { SourceRecord, SourceRun } from '@millrace/connect'
 import { HAS_SERVERS, type TestServer } from '@millrace/test-servers'
 import { afterAll, beforeAll, expect, it } from 'vitest'
@@ -28,7 +28,7 @@ async function signal({ sql }: Database, type: string, data: object = {}): Promi
   await sql.query('INSERT INTO signals VALUES (gen_random_uuid(), $1, $2)', [type, JSON.stringify(data)])
 }
 
-/** The next records of tables, without those of the signals. */
+/** Returns the next records, except those of the signaling table. */
 async function take(run: SourceRun, count: number): Promise<readonly SourceRecord[]> {
   const records: SourceRecord[] = []
   while (records.length < count)
@@ -323,7 +323,7 @@ it.skipIf(!HAS_SERVERS).each([
     await sql.query(
       'ALTER PUBLICATION dbz_publication DROP TABLE signals; ALTER PUBLICATION dbz_publication_inserts ADD TABLE signals',
     )
-  // A transaction that writes keeps the connector from publishing the new table.
+  // An open write transaction prevents the connector from publishing the new table.
   else await sql.query('BEGIN; LOCK TABLE signals IN ROW EXCLUSIVE MODE')
   const warnings: string[] = []
   const log = (level: string, text: string): void => void (level === 'warn' && warnings.push(text))

@@ -1,4 +1,4 @@
-// Connections that end and tasks that restart at awkward moments: the connector continues by itself, and repeats nothing.
+// Drops connections and restarts tasks at awkward moments. The connector must recover by itself, without duplicates.
 import type { SourceRecord, SourceRun } from '@millrace/connect'
 import { HAS_SERVERS, type TestServer } from '@millrace/test-servers'
 import { Client } from 'pg'
@@ -72,7 +72,7 @@ it.skipIf(!HAS_SERVERS).each([
   await long.query('BEGIN; SELECT txid_current()')
   const waiting = async (): Promise<SourceRun> => {
     const run = await read(settings)
-    // It rejects with the error of a task that has failed.
+    // This rejects if the task has failed.
     await commitUntil(run, () => /waiting for the (transaction|slot)/.test(run.reports.statuses.at(-1) ?? ''))
     return run
   }
@@ -94,7 +94,8 @@ it.skipIf(!HAS_SERVERS)('a snapshot begins again that PostgreSQL has ended becau
   const migration = await connectTo(server, sql.database)
   await using run = await database.read({ 'publish.via.partition.root': 'true' })
   await run.take(1)
-  // The session that finds the deadlock is ended. Only on a very busy machine it is the migration.
+  // PostgreSQL aborts the session that detects the deadlock. The long timeout makes that the connector, except on a
+  // very busy machine.
   await migration.query("SET deadlock_timeout = '10s'; BEGIN; LOCK TABLE part")
   const isWaiting = "SELECT FROM pg_locks WHERE relation = 'part'::regclass AND NOT granted"
   const taking = (async () => {

@@ -1,4 +1,4 @@
-// Keys of changes that are read after their table was dropped, copied or got another key.
+// Tests the keys of changes that are read after their table was dropped, copied or given a new key.
 import { HAS_SERVERS, type TestServer } from '@millrace/test-servers'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { commitUntil, createDatabase, startServer } from './databases.ts'

@@ -1,4 +1,5 @@
-// Workers and the database are killed at random moments: each change is in its topic once, in order.
+// Kills workers and the database at random moments, then checks that each change is in its topic exactly once, in
+// order.
 import type { ChildProcess } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -18,7 +19,7 @@ const PLUGIN = fileURLToPath(new URL('../src/index.ts', import.meta.url))
 const SEED = Number(process.env['MILLRACE_SEED'] ?? 1)
 const KILLS = 1 + 2 * inject('depth')
 
-/** Orders the first rows again. */
+/** A signal that requests an incremental snapshot of the first rows. */
 const AGAIN = `INSERT INTO signals VALUES ('again', 'execute-snapshot', '{"data-collections": ["public.steps"],
   "additional-conditions": [{"data-collection": "public.steps", "filter": "id < 0"}]}')`
 
@@ -91,7 +92,7 @@ it.skipIf(!HAS_SERVERS)(`kills lose no change, repeat none and keep their order 
     while ((await logged()).length === 0) await sleep(500)
   }
   for (let kill = 0; kill < KILLS; kill++) {
-    // The first kill may hit the snapshot, the others come later.
+    // Only the first kill may hit the snapshot. Wait for streaming before the others.
     if (kill === 1) await untilLogged()
     if (kill === 1) await database.sql.query(AGAIN)
     await sleep(draw(0, 3_000))
@@ -155,7 +156,7 @@ it.skipIf(!HAS_SERVERS)(
   },
 )
 
-/** Writes transactions of random size, and continues when the database is back. */
+/** Writes transactions of random size, and resumes after the database restarts. */
 class Writer {
   isEnding = false
   private readonly connect: () => Promise<Client>

@@ -12,7 +12,7 @@ afterAll(async () => {
   if (HAS_SERVERS) await server[Symbol.asyncDispose]()
 })
 
-/** Those of PostgreSQL 15. */
+/** The timeout settings that exist in PostgreSQL 15. */
 const LIMITS = ['statement_timeout', 'lock_timeout', 'idle_in_transaction_session_timeout', 'idle_session_timeout']
 
 it.skipIf(!HAS_SERVERS)('a snapshot takes longer than the limits that the database has for programs', async () => {
@@ -29,7 +29,7 @@ it.skipIf(!HAS_SERVERS)('a snapshot takes longer than the limits that the databa
     'snapshot.select.statement.overrides': 'public.first',
     'snapshot.select.statement.overrides.public.first': 'SELECT * FROM first WHERE pg_sleep(0.2) IS NOT NULL',
   })
-  // The snapshot waits for the lock of a program that alters the second table meanwhile.
+  // Make the snapshot wait for a lock, as if an application were altering the second table.
   const program = sql.query('BEGIN; LOCK TABLE second IN ACCESS EXCLUSIVE MODE; SELECT pg_sleep(2); COMMIT')
   expect(idsOf(await run.take(6))).toEqual([1, 2, 3, 4, 5, 6])
   await program

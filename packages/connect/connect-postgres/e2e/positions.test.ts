@@ -1,4 +1,4 @@
-// Where the connector continues: after a restart, with slots that others hold, that are lost or new, and beside long transactions.
+// Tests where the connector resumes: after a restart, with a busy, lost or new slot, and during long transactions.
 import { HAS_SERVERS, type TestServer } from '@millrace/test-servers'
 import type { Client } from 'pg'
 import { afterAll, beforeAll, expect, it } from 'vitest'
@@ -277,7 +277,7 @@ it.skipIf(!HAS_SERVERS)(
     }
     await fill(3)
     while (warnings.length === 0) {
-      // The connector checks its slot every two seconds, and only while its rows are taken.
+      // The connector checks its slot every two seconds, and only while it is being polled.
       skipAhead(2_000)
       await run.take(100)
     }
@@ -320,7 +320,7 @@ it.skipIf(!HAS_SERVERS)(
     await own.kill()
     await own.start()
     const sql = await connectTo(own, properties['database.dbname'])
-    // A standby that has restarted takes connections before it has replayed all that it had sent.
+    // A restarted standby accepts connections before it has replayed all the WAL that it had already sent.
     const ahead = first.offsets.map((one) => ({ ...one, sourceOffset: { ...one.sourceOffset, lsn_commit: 2 ** 40 } }))
     const waiting = await read({}, { offsets: ahead })
     await expect.poll(() => waiting.reports.statuses[0]).toContain('has not reached the offset')

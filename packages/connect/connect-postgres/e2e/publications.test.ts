@@ -1,4 +1,4 @@
-// What the connector publishes: the tables that it reads, also later ones, so that programs can do what they did before.
+// Tests that the connector publishes all captured tables, including new ones, without breaking applications' writes.
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { SourceRecord, SourceRun } from '@millrace/connect'
 import { HAS_SERVERS, type TestServer } from '@millrace/test-servers'
@@ -101,7 +101,7 @@ describe.skipIf(!HAS_SERVERS)('a table that is created later', () => {
     const { sql, read } = database
     await using run = await read({ 'snapshot.mode': 'no_data' })
     await expect.poll(isReading(run)).toBe(true)
-    // One transaction, so that the connector cannot find the table between the statements.
+    // Use one transaction, so that the connector cannot find the table between the statements.
     await sql.query(`CREATE TABLE later (id integer PRIMARY KEY, note text); INSERT INTO later VALUES (1), (2), (3);
       UPDATE later SET note = 'x' WHERE id = 2; DELETE FROM later WHERE id = 3`)
     expect((await run.take(2)).map(changeOf)).toEqual([
@@ -209,7 +209,7 @@ describe.skipIf(!HAS_SERVERS)('a table that is created later', () => {
     await using run = await read()
     await commitUntil(run, isReading(run))
     const program = await connectTo(server, properties['database.dbname'])
-    // A search between the two transactions would find the table unlocked.
+    // Hold back the connector's search, which could otherwise find the table unlocked between the two transactions.
     await beforeNextSearch(() =>
       program.query('BEGIN; CREATE TABLE later (id integer PRIMARY KEY); COMMIT; BEGIN; INSERT INTO later VALUES (1)'),
     )
@@ -230,7 +230,7 @@ describe.skipIf(!HAS_SERVERS)('a table that is created later', () => {
     const programs = await Promise.all([0, 1].map(() => connectTo(server, properties['database.dbname'])))
     await sql.query('BEGIN; CREATE TABLE later (id serial PRIMARY KEY); INSERT INTO later DEFAULT VALUES')
     const done = new AbortController()
-    // Each transaction ends when the next one has written, or waits for the connector.
+    // Overlap the writers: each transaction commits only after the next one has written or is blocked by the connector.
     const writing = (async (): Promise<void> => {
       await programs[0]?.query('BEGIN')
       await sql.query('COMMIT')
@@ -265,7 +265,7 @@ describe.skipIf(!HAS_SERVERS)('a table that is created later', () => {
     await sql.query("SET lock_timeout = '30s'")
     const publish = async (): Promise<void> => void (await sql.query('INSERT INTO later VALUES (1)'))
     const publishing = snapshotTable(worker, { config }, { table: table as Placement, lockMs: 100, publish })
-    // The task connects again after such an error.
+    // The error must be one that makes the task reconnect.
     const error = await publishing.then(String, asLostConnection)
     await worker.end()
     expect(error).toBeInstanceOf(LostConnection)

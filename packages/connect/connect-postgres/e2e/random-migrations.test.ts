@@ -1,4 +1,5 @@
-// Tables are changed, renamed, moved, swapped and created again at random, while the connector runs and restarts. Each topic rebuilds the table that has its name.
+// Randomly alters, renames, moves, swaps and recreates tables while the connector runs and restarts. Replaying each
+// topic must reproduce the table that now has its name.
 import { isDeepStrictEqual } from 'node:util'
 import type { SourceRun } from '@millrace/connect'
 import { HAS_SERVERS, type TestServer } from '@millrace/test-servers'
@@ -13,7 +14,7 @@ const ROUNDS = 10 * inject('depth')
 const STEPS = 4
 const NAMES = ['one.a', 'one.b', 'two.a', 'two.b']
 const CAPTURED = ['one.a', 'one.b', 'two.a']
-/** The index of a key moves with its table, so each needs a name of its own. */
+/** Each primary key needs a unique name, because its index moves with the table. */
 const columns = (key: number): string => `(id integer CONSTRAINT "key ${key}" PRIMARY KEY, step integer)`
 
 let server: TestServer
@@ -24,7 +25,7 @@ afterAll(async () => {
   if (HAS_SERVERS) await server[Symbol.asyncDispose]()
 })
 
-/** Statements after which all names have tables. */
+/** Generates a random migration that leaves a table under every name. */
 function statementsOf(draw: Draw, step: number): readonly string[] {
   const [name = '', other = ''] = [NAMES[draw(0, 3)], NAMES[draw(0, 3)]]
   const [schema, table] = name.split('.')
@@ -53,7 +54,7 @@ function statementsOf(draw: Draw, step: number): readonly string[] {
   return draw(0, 1) === 0 ? statements : [statements.join('; ')]
 }
 
-/** The steps of the rows by their ids, by the names of tables. */
+/** The `step` value of each row, by table name and row ID. */
 type Tables = Record<string, Record<string, unknown>>
 
 async function tablesOf(sql: Client): Promise<Tables> {
@@ -93,7 +94,7 @@ it.skipIf(!HAS_SERVERS).each(['', 'all_tables', 'filtered'])(
     const trace: string[] = []
     onTestFailed(() => console.error(trace.join('\n')))
     let run = await read(settings)
-    // A task's failure that is thrown again here would be hidden in a SuppressedError.
+    // Ignore errors on stop, because rethrowing the task's failure here would hide it in a SuppressedError.
     await using _ = { [Symbol.asyncDispose]: () => run.stop().catch(() => undefined) }
     await commitUntil(run, () => run.offsets.length > 0)
     for (let step = 1; step <= ROUNDS * STEPS; step++) {

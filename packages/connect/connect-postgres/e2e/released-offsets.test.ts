@@ -1,4 +1,5 @@
-// Offsets, slots and publications as the released versions have left them. The fields are written out here, so that they do not change with the connector.
+// Tests the offsets, slots and publications that earlier releases leave behind. The fields are hard-coded here, so that
+// they do not change with the connector.
 import type { SourceMap, SourceRecord, SourceRun } from '@millrace/connect'
 import { HAS_SERVERS, type TestServer } from '@millrace/test-servers'
 import type { Client } from 'pg'
@@ -18,7 +19,7 @@ const TABLES = `CREATE TABLE items (id integer PRIMARY KEY); ALTER TABLE items R
   INSERT INTO items VALUES (1), (2), (3); CREATE TABLE signals (id text PRIMARY KEY, type text, data text)`
 const SETTINGS = { 'signal.data.collection': 'public.signals', 'skipped.operations': 'none' }
 
-/** Makes the publications of a version, and returns the fields that only its offsets have. */
+/** Creates the publications as a given release did, and returns the offset fields specific to that release. */
 type Release = (sql: Client, slot: string) => Promise<SourceMap>
 
 const RELEASES: Readonly<Record<string, Release>> = {
@@ -52,9 +53,9 @@ interface Logged {
 }
 
 interface Stop {
-  /** What was written before the version was stopped, and after it. */
+  /** The statements that run before and after the old release stops. */
   readonly statements: readonly string[]
-  /** The fields of its last offset. `start` is where the slot begins. */
+  /** Returns the fields of the release's last offset. `start` is the slot's starting LSN. */
   readonly offset: (start: number, log: readonly Logged[]) => SourceMap
   readonly records: string
 }

@@ -1,4 +1,4 @@
-// Names that get another table: the topic gets a truncation and the rows, so that it rebuilds the table.
+// Tests tables that replace another under the same name. The topic must get a truncate event followed by the new rows.
 import type { SourceRecord, SourceRun, SourceRunOptions } from '@millrace/connect'
 import { HAS_SERVERS, type TestServer } from '@millrace/test-servers'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
@@ -26,13 +26,15 @@ const TRUNCATIONS = { 'skipped.operations': 'none' }
 const LISTED = { 'table.include.list': 'shop.orders' }
 const ALL_TABLES = { 'publication.autocreate.mode': 'all_tables' }
 
-/** Such as `r2`: the operation and the id. */
+/** Summarizes a record as its operation and row ID, such as `r2`. */
 function textOf(record: SourceRecord): string {
   const [operation, row] = changeOf(record)
   return operation + String((row?.['id'] as number | undefined) ?? '')
 }
 
-/** The next records of the topic of orders, without tombstones. It ends the pause before the next search. */
+/**
+ * Returns the next records of the orders topic, without tombstones. Skips the connector's pause before its next search.
+ */
 async function take(run: SourceRun, count: number): Promise<string> {
   skipAhead(60_000)
   const texts: string[] = []
@@ -105,7 +107,7 @@ describe.skipIf(!HAS_SERVERS)('a topic gets a truncation and the rows of the tab
     await using database = await createDatabase(server, `${ORDERS}; CREATE SCHEMA next; ${filled('next.orders')}`)
     const { sql } = database
     await using run = await started(database, { ...ALL_TABLES, ...LISTED, ...TRUNCATIONS })
-    // The log describes both tables under their first names.
+    // Change both tables first, so that the stream describes them under their original names.
     await sql.query('UPDATE next.orders SET id = id WHERE id = 3; UPDATE shop.orders SET id = id')
     expect(await take(run, 1)).toBe('u1')
     await sql.query(statements)
@@ -258,7 +260,10 @@ describe.skipIf(!HAS_SERVERS)('a topic that has missed deletions', () => {
     await expect.poll(() => statusOf(run)).toContain(STAY)
   })
 
-  /** The offsets of a restore point that has so many rows of the snapshot. The slot then passes the deletion of the first row. */
+  /**
+   * Returns the offsets of a restore point taken after `rows` snapshot rows. Then deletes the first row, and advances
+   * the slot past that delete.
+   */
   async function restoredOffsets(database: Database, rows: number): Promise<SourceRun['offsets']> {
     await using run = await database.read(TRUNCATIONS)
     const { sourcePartition, sourceOffset } = (await run.take(2))[rows - 1] as SourceRecord

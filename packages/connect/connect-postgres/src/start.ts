@@ -43,14 +43,14 @@ export interface StartDeps {
   readonly warnings: TableWarnings
   /** A connection for queries about the database. */
   readonly sql: Client
-  /** What this task has read before its connection was lost; null at the start. */
+  /** The position that this task had reached before it lost its connection, or null on its first start. */
   readonly last: Position | null
 }
 
 export interface Start {
   /** Where streaming starts. */
   readonly position: Position
-  /** The snapshot to read first; null if the rows are in the topics. */
+  /** The snapshot to read before streaming, or null if the rows are already in the topics. */
   readonly snapshot: Snapshot | null
   readonly overlap: Overlap
 }
@@ -70,7 +70,7 @@ export async function prepareStart(deps: StartDeps): Promise<Start> {
     const before = deps.last ?? knownPosition(offset, slot, deps.context)
     const position = before === null ? null : await usablePosition(before, slot, { deps, server, replication })
     const isWanted = deps.last === null ? isSnapshotWanted(config['snapshot.mode'], position) : position === null
-    // The changes from here on belong to the current timeline, even after a failover.
+    // Adopt the server's current identity, because after a failover the next changes belong to a new timeline.
     if (position !== null && !isWanted)
       return {
         position: { ...position, identity: serverIdentity(server), keys: await keysAt(deps, position) },
@@ -96,7 +96,10 @@ function checkSlot(config: PostgresConfig, slot: Slot | null): void {
     throw new Error(`The replication slot ${name} belongs to the database ${slot.database}. Set another slot.name.`)
 }
 
-/** An interrupted start left the slot's creation running. The next attempt finds the slot complete, or gone. */
+/**
+ * Returns the error for a slot that an interrupted start is still creating. A later attempt finds the slot either
+ * complete or gone.
+ */
 async function stillPending({ context, sql }: StartDeps, { activePid }: Slot): Promise<Error> {
   const blockers = await describeBlockers(sql, activePid ?? 0)
   return new LostConnection(
@@ -104,7 +107,10 @@ async function stillPending({ context, sql }: StartDeps, { activePid }: Slot): P
   )
 }
 
-/** The keys of all tables whose changes do not identify them. Keys in the offset take precedence over the catalog, because they were valid at its position. */
+/**
+ * Returns the key columns of the tables whose Relation messages do not identify them. Keys stored in the offset
+ * override the catalog, because they were valid at the offset's position.
+ */
 async function keysAt({ publications, sql }: StartDeps, position: Position | null): Promise<string | null> {
   const keys = new StoredKeys(position?.keys ?? null)
   const tables = await publishedTables(sql, publications)
@@ -115,7 +121,7 @@ async function keysAt({ publications, sql }: StartDeps, position: Position | nul
   return keys.text
 }
 
-/** The position of the last run; null if its snapshot was not finished, or if there was none. */
+/** Returns the position of the previous run. Null if there was no previous run, or its snapshot did not finish. */
 function knownPosition(
   offset: SourceMap | null,
   slot: Slot | null,
@@ -126,13 +132,19 @@ function knownPosition(
   return null
 }
 
-/** Whether the slot has released changes to the rows of an incomplete snapshot, as when the Kafka cluster was restored to a point during that snapshot. */
+/**
+ * Whether the slot has advanced past an incomplete snapshot, so that changes to its rows are lost. This happens if the
+ * Kafka cluster is restored to a point during the snapshot.
+ */
 function hasPassedSnapshot(slot: Slot | null, offset: SourceMap | null): boolean {
   if (slot === null || offset?.['system_id'] === undefined) return false
   return slot.confirmed > parsePosition(offset).change
 }
 
-/** Earlier versions stored the end of a logical message plus 1, which skips a commit that begins there. WAL records begin at multiples of 8. */
+/**
+ * Corrects an offset from earlier releases, which stored the end of a logical message plus 1 and could thus skip a
+ * commit. Such an offset is recognizable because WAL records start at multiples of 8.
+ */
 function atMessageEnd(position: Position, slot: Slot | null, log: Logger): Position {
   const { committed, done, identity, transaction } = position
   if (identity === null || slot === null || committed % 8 !== 1) return position
@@ -145,7 +157,10 @@ function atMessageEnd(position: Position, slot: Slot | null, log: Logger): Posit
   return position
 }
 
-/** The position, or null if changes after it are missing and the configuration allows a new snapshot. Throws if it does not. */
+/**
+ * Returns the position if streaming can resume there. If changes are missing, returns null when the configuration
+ * allows a new snapshot, and throws otherwise.
+ */
 async function usablePosition(
   position: Position,
   slot: Slot | null,
@@ -172,7 +187,10 @@ function unpublishedAfter({ committed }: Position, slot: Slot | null, { names, s
   return `the publication ${names[0]} was created at ${formatLsn(since)}, after the offset ${formatLsn(next)}, and PostgreSQL cannot send earlier changes through it`
 }
 
-/** The same snapshot would lose its slot again. */
+/**
+ * The error for a slot that was lost during a snapshot. It is not retriable, because the same snapshot would lose the
+ * slot again.
+ */
 export function slotLostError(config: PostgresConfig, { limit }: Slot): Error {
   const name = config['slot.name']
   return new Error(
@@ -186,16 +204,18 @@ function isSnapshotWanted(mode: PostgresConfig['snapshot.mode'], position: Posit
 }
 
 interface FreshDeps extends StartDeps, ServerLink {
-  /** The tables that the topics follow, according to the last offset. */
+  /** The serialized mapping of topics to tables from the last offset. */
   readonly tables: string | null
-  /** The topics have missed changes, so they may have rows that were deleted. */
+  /** Whether the topics have missed changes, and so may still contain deleted rows. */
   readonly hasGap: boolean
 }
 
 /**
- * A new slot exports a snapshot at a known LSN, so that streaming continues without a gap. An existing slot is not advanced until the snapshot is in the
- * topics; a temporary slot exports the snapshot in that case. The old slot's changes follow the rows, because the topics may have rows of an
- * interrupted snapshot that were deleted since.
+ * Starts from a new slot, which exports a snapshot at a known LSN so that streaming continues without a gap.
+ *
+ * If a slot already exists, a temporary slot exports the snapshot, and the existing slot is not advanced until the
+ * snapshot is in the topics. Its changes are replayed after the rows, because an interrupted snapshot may have emitted
+ * rows that have since been deleted.
  */
 async function freshStart(
   deps: FreshDeps,
@@ -207,11 +227,12 @@ async function freshStart(
 ): Promise<Start> {
   const { context, publications, replication, sql } = deps
   const { config } = context
-  // The first snapshot finds empty topics.
+  // New publications mean that this is the first snapshot, so the topics are still empty.
   const isAgain = isWanted && !publications.isNew
   const added = (await publications.own?.assignAll(sql, isAgain)) ?? []
   const keys = await keysAt(deps, last)
-  // The stream has changes from before the snapshot, if PostgreSQL can send them: it cannot use publications created later, perhaps by an interrupted start.
+  // An existing slot can replay changes from before the snapshot, but only if the publications existed then. An
+  // interrupted start may have created them later.
   const isUsable = slot !== null && !slot.isLost
   const hasChanges = isUsable && (last?.committed ?? slot.confirmed) >= publications.since
   if (hasChanges && !isWanted)
@@ -219,7 +240,7 @@ async function freshStart(
   if (slot?.isLost === true) await sql.query('SELECT pg_drop_replication_slot($1)', [config['slot.name']])
   if (isWanted) await pause(config['snapshot.delay.ms'], { signal: context.signal })
   context.signal.throwIfAborted()
-  // Nothing would consume the slot of a connector that does not stream, and PostgreSQL would retain its WAL forever.
+  // Use a temporary slot if the connector does not stream. Otherwise PostgreSQL would retain WAL for it forever.
   const isTemporary = isUsable || config['snapshot.mode'] === 'initial_only'
   const created = await whileWaiting(deps, () => createSlot(replication, config, isTemporary))
   const { rows } = await sql.query<{ next: string }>(
@@ -239,14 +260,19 @@ async function withoutRows(deps: FreshDeps, position: Position): Promise<Start> 
 }
 
 interface SnapshotTopics {
-  /** The tables in the offsets up to the last row, and after it. */
+  /**
+   * The serialized mapping of topics to tables for offsets during the snapshot. `after` applies once it is complete.
+   */
   readonly during: string
   readonly after: string
-  /** The tables whose topics have rows of others, or have missed deletes. */
+  /** The tables whose topics contain rows of an earlier table, or have missed deletes. */
   readonly replaced: readonly { readonly id: number; readonly name: string }[]
 }
 
-/** Lets the topics follow the tables that a connection sees. A replaced table for which `isRead` is false comes later. */
+/**
+ * Maps the topics to the tables that a connection sees. A replaced table for which `isRead` is false is left to be read
+ * later.
+ */
 async function topicsAt(
   sql: Client,
   { context, events, publications, tables, hasGap }: FreshDeps,
@@ -259,7 +285,7 @@ async function topicsAt(
   topics.compare(published, { filled: new Set(), hasTruncations: true })
   for (const table of published.filter(({ path }) => !topics.hasFormerRows(tableKey(path)))) {
     topics.follow(table)
-    // A truncate event is only correct if all rows follow it.
+    // Truncate the topic only if the snapshot will emit all of the table's rows afterwards.
     if (hasGap && isRead(table) && selectOverride(context.properties, table.path) === null)
       topics.release(tableKey(table.path))
   }

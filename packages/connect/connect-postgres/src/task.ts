@@ -27,10 +27,10 @@ import { publishedTables } from './tables/published-tables.ts'
 import { setIdentities } from './tables/identity-autoset.ts'
 import { TableWarnings } from './tables/table-warnings.ts'
 
-/** How long `poll` waits for changes, so that heartbeats and the offsets of idle tables go out. */
+/** The longest that `poll` waits for changes, so that heartbeats and offsets are still sent while tables are idle. */
 const IDLE_MS = 1_000
 const RETRY_MS = 1_000
-/** This many status updates without a reply are suspicious. */
+/** How many status updates may go unanswered before the task checks on the server. */
 const MAX_MISSED_REPLIES = 6
 const OBJECT_IN_USE = '55006'
 const UNDEFINED_OBJECT = '42704'
@@ -46,21 +46,23 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
   private sql: Client | null = null
   private isPrepared = false
   private snapshot: Snapshot | null = null
-  /** All changes up to here were returned; null until the snapshot was. */
+  /** The position up to which all changes were returned. Null until the snapshot is complete. */
   private position: Position | null = null
   private identity: Identity | null = null
-  /** All changes up to here are in the topics. */
+  /** The LSN up to which all changes are stored in the topics. */
   private safeLsn = 0
   private replication: Replication | null = null
   private log: ChangeReader | null = null
   private chunks: PostgresChunks | null = null
   private publications: Publications = { names: [], own: null, isNew: false, since: 0 }
   private later: AddedTables | null = null
-  /** The tables at startup. It survives reconnects, so that every table created since gets a snapshot. */
+  /**
+   * The OIDs of the tables at startup. The set survives reconnects, so that every table created later gets a snapshot.
+   */
   private oldTables: ReadonlySet<number> | null = null
   private overlap: Overlap = NO_OVERLAP
   private lastIdleMs = 0
-  /** Where the slot was when the task found another consumer there; null if it did not have to wait. */
+  /** The slot's LSN when the task found it in use by another consumer, or null if the task did not have to wait. */
   private waitedAt: number | null = null
 
   start(context: SourceContext<PostgresConfig>): void {
@@ -90,7 +92,8 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
   committed(positions: readonly SourcePosition[]): void {
     for (const { sourceOffset } of positions) {
       const { lsn_commit: committed, system_id: systemId, timeline } = sourceOffset
-      // After a restored database has replaced the old one, old positions are meaningless in its WAL.
+      // Ignore offsets from another server or timeline. After a database restore, old positions are meaningless in the
+      // new WAL.
       const isOfServer = systemId === this.identity?.systemId && timeline === this.identity?.timeline
       if (isOfServer && typeof committed === 'number') this.safeLsn = Math.max(this.safeLsn, committed)
     }
@@ -125,7 +128,8 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
     if (slot === null) throw new Error(`The replication slot ${config['slot.name']} was dropped during the snapshot.`)
     if (slot !== undefined) await keepSlot(sql, config['slot.name'])
     const items = await snapshot.next(IDLE_MS)
-    // The last records have an offset from which streaming starts, so they must not be returned if the slot is lost.
+    // Check the slot before returning the snapshot's last records, because their offset tells a restart to stream from
+    // it.
     const last = snapshot.isComplete ? await findSlot(sql, config['slot.name']) : null
     if (last?.isLost === true) throw slotLostError(config, last)
     this.context.status(snapshot.status)
@@ -166,7 +170,7 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
     return items
   }
 
-  /** The position of changes that have no records, and heartbeats. */
+  /** Returns heartbeats, and an offset that moves past changes without records. */
   private async idleItems(log: ChangeReader, sql: Client): Promise<readonly SourceItem[]> {
     const items: SourceItem[] = []
     if (hasElapsed(this.lastIdleMs + IDLE_MS, IDLE_MS)) {
@@ -182,7 +186,10 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
     return [...items, ...beats]
   }
 
-  /** Connects to the slot. After a crash the server may still hold it for the old connection: then this waits until it is free. */
+  /**
+   * Connects to the slot. After a crash, the server may still hold it for the old connection, so this waits until it is
+   * free.
+   */
   private async startStreaming(): Promise<readonly SourceItem[]> {
     const { context, events, oldTables, overlap, partition, position, publications, warnings } = this
     if (position === null || oldTables === null) throw new Error('There is no WAL position to start streaming from.')
@@ -200,7 +207,10 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
     return items
   }
 
-  /** Returns null if another client is consuming the slot, or did meanwhile. The start is then prepared again, which detects whether changes are missing. */
+  /**
+   * Starts replication from the slot. Returns null if another client is using it or has advanced it. The task then
+   * prepares its start again, which detects any missing changes.
+   */
   private async openSlot(sql: Client, { committed }: Position): Promise<Replication | null> {
     const { context, waitedAt } = this
     const { config } = context
@@ -247,7 +257,10 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
     return new ChangeReader({ config, events, partition, position, overlap, describe, wasMoved, includes, tables, log })
   }
 
-  /** The server replies to each status update, unless it is unreachable or decoding a very large transaction. */
+  /**
+   * Checks on a server that has stopped replying to status updates. It is either unreachable or decoding a very large
+   * transaction.
+   */
   private async checkSilence(replication: Replication, sql: Client): Promise<void> {
     if (replication.silenceMs < MAX_MISSED_REPLIES * this.context.config['status.update.interval.ms']) return
     const seconds = Math.round(replication.silenceMs / 1000)
@@ -280,7 +293,10 @@ export class PostgresTask implements SourceTask<PostgresConfig> {
   }
 }
 
-/** PostgreSQL looks up publications as they were when the changes were made. */
+/**
+ * Adds advice to a missing-publication error. Creating the publication now does not help, because PostgreSQL looks it
+ * up as of each change.
+ */
 function withRepair(error: unknown, config: PostgresConfig): unknown {
   const isMissing =
     error instanceof DatabaseError && error.code === UNDEFINED_OBJECT && error.message.startsWith('publication')

@@ -16,7 +16,7 @@ afterAll(() => {
   for (const ca of cas) ca.remove()
 })
 
-/** A PostgreSQL that encrypts connections, and refuses each login. */
+/** Starts a fake PostgreSQL server that accepts TLS, and rejects every login. */
 function startServer({ certificate: cert, key }: TestCertificate): Server {
   const fields = Buffer.from('SFATAL\0C28P01\0Mthe login is wrong\0\0')
   const refusal = Buffer.concat([Buffer.from([0x45, 0, 0, 0, fields.length + 4]), fields])

@@ -8,7 +8,7 @@ import {
 } from '@aws-sdk/client-s3'
 import { startServer, type TestServer } from '@millrace/test-servers'
 
-// Nothing in these tests may look for credentials or settings outside of them.
+// Keep the AWS SDK from loading credentials or settings from outside the tests.
 Object.assign(process.env, {
   AWS_EC2_METADATA_DISABLED: 'true',
   AWS_CONFIG_FILE: '/dev/null',

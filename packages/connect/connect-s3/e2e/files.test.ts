@@ -1,4 +1,4 @@
-// The files of the sink, as programs see them that have nothing to do with it.
+// Checks the sink's files with independent third-party readers.
 import { runSink } from '@millrace/connect'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { s3Sink } from '../src/index.ts'
@@ -13,7 +13,7 @@ beforeAll(async () => {
 })
 afterAll(() => server[Symbol.asyncDispose]())
 
-/** What the sink makes of the sample. */
+/** Writes the sample records with the sink, and returns the object's name and content. */
 async function written(format: string, more: Readonly<Record<string, string>>): Promise<readonly [string, Buffer]> {
   server.objects.clear()
   const config = { ...server.config, 'format.class': `${format}Format`, 'flush.size': String(SAMPLE.length), ...more }
@@ -25,7 +25,7 @@ async function written(format: string, more: Readonly<Record<string, string>>): 
   return [key.split('/').at(-1) ?? '', server.objects.get(key)?.body as Buffer]
 }
 
-/** Both formats have the same values, except where a program has no type for them. */
+/** The values expected from both formats, except where a reader lacks the type. */
 const FIRST = {
   small: -128,
   short: 32_767,

@@ -17,7 +17,7 @@ if (!HAS_PYTHON)
     'Skipping tests that need pyarrow, duckdb and fastavro. To get them, install python3 and python3-venv.\n',
   )
 
-/** Installs the Python packages that read the files, unless they are there. */
+/** Installs the Python packages that read the files, if they are missing. */
 export async function installJudge(): Promise<void> {
   if (existsSync(join(DIRECTORY, 'ready'))) return
   await run('python3', ['-m', 'venv', DIRECTORY])
@@ -25,7 +25,7 @@ export async function installJudge(): Promise<void> {
   writeFileSync(join(DIRECTORY, 'ready'), '')
 }
 
-/** What pyarrow, duckdb or fastavro find in a file, by their names. */
+/** Reads a file with pyarrow, duckdb or fastavro, and returns the results by tool name. */
 export async function judge(name: string, file: Buffer): Promise<Readonly<Record<string, unknown>>> {
   const directory = mkdtempSync(join(tmpdir(), 'judge-'))
   try {

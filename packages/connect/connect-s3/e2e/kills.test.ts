@@ -1,4 +1,4 @@
-// Workers that are killed in the middle of uploads: afterwards every record is in one object.
+// Kills workers in the middle of uploads, then checks that every record is in exactly one object.
 import type { ChildProcess } from 'node:child_process'
 import { join } from 'node:path'
 import { HAS_SERVERS } from '@millrace/test-servers'
@@ -9,9 +9,12 @@ import { configure, startCluster, startWorkerProcess, type WorkerProcess } from 
 import { TestBucket } from './bucket.ts'
 
 const PARTITIONS = 2
-/** How many records of a partition an object has. */
+/** The number of records per object. */
 const FLUSH_SIZE = 90
-/** How many records each partition gets before a worker is killed. An object is always open then, and large enough for a part. */
+/**
+ * How many records each partition gets before each kill. These counts always leave an open object large enough for an
+ * upload part.
+ */
 const ROUNDS = [60, 90, 15]
 const REST = 2 * FLUSH_SIZE - 165
 const TEXT = 'x'.repeat(100_000)
@@ -42,7 +45,7 @@ function startWorker(): Promise<WorkerProcess> {
   return startWorkerProcess(cluster, properties, (child) => children.add(child))
 }
 
-/** How often each record is in the bucket. */
+/** Counts how many times each record appears in the bucket. */
 async function countsById(): Promise<ReadonlyMap<number, number>> {
   const counts = new Map<number, number>()
   for (const lines of (await bucket.lines()).values())

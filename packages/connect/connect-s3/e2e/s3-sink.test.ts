@@ -1,4 +1,4 @@
-// Failures that users of Kafka Connect have reported, against a real server.
+// Tests for failures that Kafka Connect users have reported. They run against a real server.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { runSink, type SinkRun } from '@millrace/connect'
 import { HAS_SERVERS } from '@millrace/test-servers'
@@ -27,7 +27,7 @@ function records(from: number, count: number, more: (id: number) => object = () 
   })
 }
 
-/** Commits all the time, as a worker does. */
+/** Commits offsets periodically, as a worker does. */
 class RegularCommits implements AsyncDisposable {
   /** The last offset that was committed. */
   offset = 0
@@ -59,7 +59,7 @@ async function committed(run: SinkRun, offset: number): Promise<void> {
     .toContain(offset)
 }
 
-/** The ids in all objects, in the order of the names. */
+/** Returns the record IDs from all objects, ordered by object name. */
 async function idsIn(bucket: TestBucket): Promise<readonly number[]> {
   const ids: number[] = []
   for (const lines of (await bucket.lines()).values())
@@ -87,7 +87,7 @@ describe.skipIf(!HAS_SERVERS)('the S3 sink and a real server', () => {
       })
       .toEqual(['topics/events/partition=0/events+0+0000000000.json'])
     await before.stop()
-    // The offset was not committed, so that the records come again, with others.
+    // The offset was not committed, so the records are redelivered along with new ones.
     const after = await runSink(s3Sink, own)
     await after.put(records(0, 700, () => ({ timestamp: 5 })))
     await after.close()
@@ -114,7 +114,8 @@ describe.skipIf(!HAS_SERVERS)('the S3 sink and a real server', () => {
     await commits[Symbol.asyncDispose]()
     let offset = (await run.close())[0]?.offset ?? commits.offset
     await run.stop()
-    // The next task reads on where this one ends. Closing has a time limit, so a busy machine may need several.
+    // Each task resumes where the previous one stopped. Closing has a time limit, so a busy machine may need several
+    // tasks.
     while (offset < 9_000) {
       const next = await runSink(s3Sink, own, { bufferBytes: 64 * MB })
       await next.put(records(offset, 9_000 - offset, inDirectory))
@@ -133,7 +134,7 @@ describe.skipIf(!HAS_SERVERS)('the S3 sink and a real server', () => {
     const text = 'x'.repeat(100_000)
     await run.put(records(0, 10, (id) => ({ value: { schema: null, value: { id, size: 'small' } } })))
     await run.put(records(10, 150, (id) => ({ value: { schema: null, value: { id, size: 'large', text } } })))
-    // Nothing has ended: a part of the large object was sent, and the small one waits.
+    // No object is complete yet: one part of the large object was uploaded, and the small object is still buffered.
     expect(await bucket.uploadIds()).toHaveLength(1)
     expect(await bucket.keys()).toEqual([])
     await run.close()
@@ -196,7 +197,7 @@ describe.skipIf(!HAS_SERVERS)('the S3 sink and a real server', () => {
       records(from, count, (id) => ({ value: { schema: null, value: { id, text } } }))
     {
       await using _commits = new RegularCommits(run)
-      // The first part of an object is there, and the server dies.
+      // Kill the server once the first part of an object is uploaded.
       await run.put(large(0, 60))
       await expect.poll(() => bucket.uploadIds()).toHaveLength(1)
       await bucket.server.kill()
@@ -221,7 +222,7 @@ describe.skipIf(!HAS_SERVERS)('the S3 sink and a real server', () => {
     const dead = await runSink(s3Sink, own)
     await dead.put(records(0, 60, large))
     await expect.poll(() => bucket.uploadIds()).toHaveLength(2)
-    // Its requests end here, as if the process was killed.
+    // Stop the task abruptly, as if its process had been killed.
     await dead.stop()
     const next = await runSink(s3Sink, own)
     await next.put(records(0, 1))

@@ -2,7 +2,7 @@ import { HeadBucketCommand, type S3Client, type S3ClientConfig } from '@aws-sdk/
 import type { ConfigKeys, ConfigOf, ConfigProblem } from '@millrace/connect'
 import { createClient, PROVIDER_CLIENT, type S3Error } from '@millrace/s3'
 
-/** How the sink and the source reach their bucket. */
+/** The bucket connection settings that the sink and the source share. */
 export const CONNECTION_KEYS = {
   's3.bucket.name': { type: 'STRING', importance: 'HIGH', group: 'S3', doc: 'The bucket. It must exist.' },
   's3.region': {
@@ -89,7 +89,7 @@ export function s3Client(config: ConnectionConfig): S3Client {
 
 type Credentials = NonNullable<S3ClientConfig['credentials']>
 
-/** Null if the library has to find them. */
+/** Returns the configured credentials, or null to let the AWS SDK find them. */
 function configuredCredentials(config: ConnectionConfig): Credentials | null {
   const { 'aws.access.key.id': accessKeyId, 'aws.secret.access.key': secretAccessKey } = config
   const own = accessKeyId === '' ? null : { accessKeyId, secretAccessKey }
@@ -105,7 +105,7 @@ function configuredCredentials(config: ConnectionConfig): Credentials | null {
     clientConfig: { ...PROVIDER_CLIENT, region: config['s3.region'], ...(endpoint !== null && { endpoint }) },
     ...(own !== null && { masterCredentials: own }),
   }
-  // The library is large, and most connectors do not need it.
+  // Import the library lazily: it is large, and most connectors do not need it.
   return async () => (await import('@aws-sdk/credential-providers')).fromTemporaryCredentials(options)()
 }
 
@@ -125,7 +125,10 @@ export function connectionProblems(config: ConnectionConfig): readonly ConfigPro
   return problems
 }
 
-/** Checks the bucket. Only a definite response is a problem: S3 may be temporarily unavailable, and nothing else needs the permission for this request. */
+/**
+ * Checks the bucket, and reports only definite failures. S3 may be temporarily unavailable, and the connector does not
+ * otherwise need permission for this request.
+ */
 export async function bucketProblems(config: ConnectionConfig, signal: AbortSignal): Promise<readonly ConfigProblem[]> {
   const client = s3Client({ ...config, 's3.part.retries': 0 })
   const { 's3.bucket.name': Bucket, 's3.region': region } = config

@@ -4,9 +4,11 @@ import { crc32 } from 'node:zlib'
 export interface ObjectName {
   readonly topic: string
   readonly partition: number
-  /** That of the first record. */
+  /** The offset of the object's first record. */
   readonly offset: number
-  /** Distinguishes the objects of a topic from those of an earlier one with its name. Empty for the first of them. */
+  /**
+   * A suffix that distinguishes a recreated topic's objects from those of the original topic. Empty for the original.
+   */
   readonly mark: string
 }
 
@@ -17,10 +19,10 @@ interface Delimiters {
 
 /** The object metadata entry that identifies the topic of the records. */
 export const TOPIC_ID = 'topic-id'
-/** The entry in the metadata of objects, or in the files themselves, with the offsets of their records. */
+/** The metadata key for the record offsets, used in S3 object metadata or inside the file. */
 export const OFFSETS = 'record-offsets'
 
-/** A directory with its trailing delimiter, or the whole bucket. */
+/** Formats the `s3://` URL of a directory, including its trailing delimiter, or of the whole bucket. */
 export function formatLocation(bucket: string, directory: string): string {
   return `s3://${bucket}/${directory}`
 }
@@ -34,7 +36,10 @@ export function namePrefix({ topic, partition }: Pick<ObjectName, 'topic' | 'par
   return topic + plus + partition + plus
 }
 
-/** The name prefix of the objects with the same records, such as `orders+0+0000000010`. Their extensions identify the formats. */
+/**
+ * Returns an object name without its extension, such as `orders+0+0000000010`. The value, key and header objects of the
+ * same records share it.
+ */
 export function objectName(
   { offset, mark, ...name }: ObjectName,
   { plus, width }: { plus: string; width: number },
@@ -42,7 +47,7 @@ export function objectName(
   return namePrefix(name, plus) + String(offset).padStart(width, '0') + (mark === '' ? '' : `.${mark}`)
 }
 
-/** Null for an object that does not have the values of records of the sink. */
+/** Parses the name of a sink object. Returns null unless the object holds record values written by the sink. */
 export function parseObjectName(
   key: string,
   { 'directory.delim': slash, 'file.delim': plus }: Delimiters,

@@ -2,11 +2,11 @@
 const MAX_RANGES = 10_000
 
 /**
- * The offsets of the records of an object, as ranges. Objects of several schemas or directories are written concurrently, so their offsets interleave. With these
- * ranges the source restores the order.
+ * The offsets of an object's records, stored as ranges. Objects for different schemas or directories are written
+ * concurrently, so their offsets interleave. The source uses these ranges to restore the order.
  */
 export class RecordOffsets {
-  /** Pairs: how many offsets are skipped, and how many follow. */
+  /** Pairs of counts: the offsets skipped, then the consecutive offsets present. */
   private readonly steps: number[] = []
   private next: number
 
@@ -36,7 +36,7 @@ export class OffsetReader {
   private readonly steps: number[]
   private at = 0
   private left = 0
-  /** That of the current record. */
+  /** The offset of the current record. */
   offset: number
 
   constructor(first: number, text = '') {

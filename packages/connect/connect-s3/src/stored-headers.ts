@@ -1,11 +1,11 @@
-// Headers are stored and restored as the bytes that the topic had. A converter would infer their types, and turn 007 into 7.
+// Headers are stored and restored as their raw bytes. A converter would infer their types, and turn 007 into 7.
 import { isUtf8 } from 'node:buffer'
 import { type Header, headerText, OPTIONAL_STRING, type Schema, STRING } from '@millrace/connect'
 
 export interface StoredHeader {
   readonly key: string
   readonly value: string | null
-  /** Set only for bytes that are not UTF-8. */
+  /** `base64` if the value is not valid UTF-8, and otherwise unset. */
   readonly encoding?: 'base64' | null
 }
 
@@ -24,7 +24,7 @@ export const STORED_HEADERS: Schema = {
 const OPTIONAL_BYTES: Schema = Object.freeze({ type: 'bytes', optional: true })
 
 export function storeHeader(header: Header): StoredHeader {
-  // A header that a transformation has added was never in the topic.
+  // A header added by a transformation has no raw bytes, so use its value.
   const { key, raw = header.value } = header
   if (!(raw instanceof Uint8Array)) return { key, value: headerText(header) }
   const bytes = Buffer.from(raw.buffer, raw.byteOffset, raw.length)

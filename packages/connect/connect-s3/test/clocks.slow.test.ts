@@ -1,4 +1,4 @@
-// The clock is set back: by the end of summer time, or because it was wrong.
+// Tests a clock that jumps backwards, at the end of daylight saving time or when it is corrected.
 import { type Properties, runSink, runSource } from '@millrace/connect'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { s3Sink, s3Source } from '../src/index.ts'

@@ -1,4 +1,5 @@
-// Credentials of a role expire, and now and then cannot be renewed at once. That says nothing about the objects.
+// Role credentials expire, and sometimes cannot be renewed at once. That must not be mistaken for missing or unreadable
+// objects.
 import { runSink, runSource } from '@millrace/connect'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { s3Sink, s3Source } from '../src/index.ts'
@@ -10,7 +11,7 @@ beforeEach(async () => {
   server = await S3Server.start()
   for (const name of Object.keys(process.env))
     if (/^AWS_(?!EC2_METADATA_DISABLED|CONFIG_FILE|SHARED_CREDENTIALS_FILE)/.test(name)) vi.stubEnv(name, undefined)
-  // They have expired, so the library looks for them again before each request.
+  // Mark the credentials as expired, so that the SDK looks them up again before each request.
   vi.stubEnv('AWS_CREDENTIAL_EXPIRATION', '2000-01-01T00:00:00Z')
   vi.stubEnv('AWS_SECRET_ACCESS_KEY', 'testtest')
   haveCredentials(true)

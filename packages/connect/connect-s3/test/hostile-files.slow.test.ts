@@ -8,14 +8,14 @@ import { deflateRawSync, gzipSync, zstdCompressSync } from 'node:zlib'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { CODEC, deltas, ENCODING, levels, parquetFile, TYPE, withFooter } from './hostile-parquet.ts'
 
-/** A process that reads all these files one after the other may take so much memory and processor time. */
+/** The memory and CPU limits for a process that reads all of these files in sequence. */
 const MAX_MEGABYTES = 900
 const MAX_SECONDS = 60
 const LIMITED = `ulimit -t ${MAX_SECONDS} && exec "$0" "$@"`
 
 const PROGRAM = fileURLToPath(new URL('programs/read-files.ts', import.meta.url))
 
-/** Numbers as Avro writes them. */
+/** Encodes a number as an Avro long. */
 function long(value: number): Buffer {
   const bytes: number[] = []
   let rest = BigInt(value) * 2n

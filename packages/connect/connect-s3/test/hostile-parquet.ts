@@ -36,7 +36,7 @@ export interface PageToWrite {
   /** How many values the page claims to have. */
   readonly values: number
   readonly content: Buffer
-  /** How many bytes it claims to have without its compression. */
+  /** The uncompressed size that the page claims to have. */
   readonly bytes?: number
   readonly encoding?: number
 }
@@ -87,7 +87,7 @@ export function levels(count: number, level: 0 | 1): Buffer {
   return Buffer.concat([length, run])
 }
 
-/** Numbers that begin with `first` and grow by `step`. */
+/** Delta-encodes a sequence that starts at `first` and increases by `step`. */
 export function deltas(count: number, first: number, step: number): Buffer {
   return Buffer.concat([varint(2 ** 27), varint(1), varint(count), varint(first * 2), varint(step * 2), Buffer.of(0)])
 }

@@ -1,4 +1,5 @@
-// A nullable column with a DEFAULT is an optional field with a default. Its null is a value of its own.
+// A nullable column with a DEFAULT becomes an optional field with a default. An explicit null must stay distinct from
+// that default.
 import { type Properties, runSink, runSource, type Schema } from '@millrace/connect'
 import { describe, expect, it } from 'vitest'
 import { s3Sink, s3Source } from '../src/index.ts'
@@ -10,7 +11,7 @@ const OLD: Schema = { type: 'struct', name: 'Order', version: 1, fields: [DISCOU
 const NEW: Schema = { ...OLD, version: 2, fields: [DISCOUNT, COUNT, { ...DISCOUNT, name: 'tax' }] }
 
 describe.each(['JsonFormat', 'AvroFormat', 'ParquetFormat'])('%s', (format) => {
-  /** Stores a record, and one of an older schema with it. Returns what the file has. */
+  /** Stores one record with the current schema and one with an older schema, and returns the file's records. */
   async function stored(settings: Properties): Promise<readonly unknown[]> {
     await using server = await S3Server.start()
     const own = { 'format.class': format, 'flush.size': '2', 'schema.compatibility': 'BACKWARD' }

@@ -132,7 +132,7 @@ describe('the S3 sink', () => {
   ])('chooses the folder by %j', async (settings, directory) => {
     await using run = await runSink(s3Sink, config({ ...settings, 'flush.size': '1' }))
     const value = { shop: { city: 'Rome' }, paid: true, at: '2023-12-24T18:29:59Z' }
-    // Half an hour after the clocks in Rome went from 2 to 3.
+    // This timestamp is half an hour after the clocks in Rome jumped from 2:00 to 3:00.
     await run.put([{ topic: 'orders', timestamp: Date.UTC(2024, 2, 31, 1, 30), value: { schema: null, value } }])
     await expect.poll(() => server.keys).toEqual([`topics/orders/${directory}/orders+0+0000000000.json`])
   })
@@ -313,7 +313,8 @@ describe('the S3 sink', () => {
     })
     let isAway = true
     server.intercept = () => (isAway ? 503 : null)
-    // S3 is away when the first task gets both partitions. Then partition 0 goes to another task, which writes a large object.
+    // S3 is down while the first task owns both partitions. Partition 0 then moves to another task, which writes a
+    // large object.
     await using first = await runSink(s3Sink, own)
     const waiting = first.put([record(0, 'a'), record(1, 'b')])
     await expect.poll(() => first.reports.statuses.at(-1)).toMatch(/^waiting/)
@@ -343,7 +344,7 @@ describe('the S3 sink', () => {
     const own = config({ 'flush.size': '1000' })
     await using run = await runSink(s3Sink, own, { bufferBytes: 12 << 20 })
     const ids = Array.from({ length: 90 }, (_, id) => id)
-    // Two partitions, so that their buffers have other sizes each time that memory is short.
+    // Use two partitions, so that the buffer sizes differ each time memory runs short.
     const record = (id: number) => {
       const value = { id, text: 'x'.repeat(200_000 + ((id * 7919) % 400_000)) }
       return { topic: 'orders', partition: id % 3 === 0 ? 1 : 0, value: { schema: null, value } }
@@ -389,7 +390,7 @@ describe('the S3 sink', () => {
     }
   })
 
-  /** Stores a record of a topic, as a task that has just started. */
+  /** Stores one record with a freshly started task. */
   async function storeAnew(id: string, offset: number, text: string, more: Readonly<Record<string, string>> = {}) {
     const own = config({ 'flush.size': '1', ...more })
     await using run = await runSink(s3Sink, own, { topics: { orders: { id, partitions: 1 } } })
@@ -404,7 +405,7 @@ describe('the S3 sink', () => {
     await storeAnew('first', 0, 'old 0', own)
     await storeAnew('first', 1, 'old 1', own)
     await storeAnew('second', 0, 'new 0', own)
-    // After a crash before its commit.
+    // Store the record again, as after a crash before its offset was committed.
     await storeAnew('second', 0, 'new 0', own)
     await storeAnew('second', 1, 'new 1', own)
     const stored = server.keys.map((key) => server.text(key).trim()).toSorted()
@@ -437,7 +438,7 @@ describe('the S3 sink', () => {
         await expect.poll(() => run.flush()).toEqual([{ topic: 'orders', partition, offset: offset + 1 }])
       }
     }
-    // The server lists two objects at once.
+    // The test server lists only two objects per page.
     await store('first', [...[0, 1, 2].map((offset) => [0, offset, 0] as const), [1, 0, 0], [1, 1, 0]])
     await store('second', [
       [1, 0, 5],
@@ -451,7 +452,7 @@ describe('the S3 sink', () => {
     const directory = 'topics/orders/partition=0'
     server.put(`${directory}/orders+0+0000000000.json`, '"old 0"\n')
     server.put(`${directory}/orders+0+0000000001.json`, '"old 1"\n')
-    // It was not committed.
+    // Offset 1 was not committed, so it is delivered again.
     await storeAnew('first', 1, 'old 1 and more')
     expect(server.keys.map((key) => server.text(key).trim())).toEqual(['"old 0"', '"old 1 and more"'])
     await storeAnew('second', 0, 'new 0')

@@ -121,7 +121,7 @@ describe('the S3 source', () => {
     const directory = 'topics/orders'
     server.put(`${directory}/hour=2/orders+0+0000000000.json`, '{"id":0}\n{"id":1}\n')
     server.put(`${directory}/hour=1/orders+0+0000000002.json`, '{"id":2}\n{"id":3}\n')
-    // Its name is between those of partition 0.
+    // This object's name sorts between the two objects of partition 0.
     server.put(`${directory}/hour=1/orders+1+0000000000.json`, '{"id":10}\n')
     const first = await runSource(s3Source, config())
     expect(values(await first.take(3))).toEqual([{ id: 0 }, { id: 1 }, { id: 2 }])
@@ -176,7 +176,7 @@ describe('the S3 source', () => {
       await sink.put([0, 1].map((at) => ({ topic: 'orders', value: { schema: null, value: `${text} ${at}` } })))
       await expect.poll(() => sink.flush()).toMatchObject([{ offset: 1 }])
       await expect.poll(() => sink.flush()).toMatchObject([{ offset: 2 }])
-      // S3 reports times in seconds.
+      // Backdate the objects, because S3 reports modification times only in seconds.
       for (const object of server.objects.values()) object.modified.setSeconds(object.modified.getSeconds() - 10)
     }
     await using run = await runSource(s3Source, config())
@@ -193,7 +193,7 @@ describe('the S3 source', () => {
     for (let day = 1; day <= 3; day++) {
       server.put(`in/${day}.json`, `{"day":${day}}\n`)
       await run.take(day === 1 ? 2 : 1)
-      // As a rule of the bucket does.
+      // Delete the old object, as a lifecycle rule would.
       server.objects.delete(`in/${day - 1}.json`)
     }
     const keys = async (): Promise<readonly unknown[]> => {
@@ -297,7 +297,7 @@ describe('the S3 source', () => {
       { name: 'list', repetition_type: 'REPEATED', num_children: 1 },
       number('element'),
     ]
-    // The library that writes them gives all fields of a repeated group the same value.
+    // The writer library gives all fields of a repeated group the same value.
     const columnData = [
       { name: 'lines', data: [[3, 4], []] },
       { name: 'pairs', data: [{ bag: [5, 6] }, { bag: [] }] },
@@ -506,7 +506,7 @@ describe('the S3 source', () => {
     server.put(`in/${name}`, content(ids))
     const cuts = [0, 3, 1_000, 70_001, 100_002]
     server.cut = ({ pathname }) => (pathname === `/test/in/${name}` ? (cuts.shift() ?? null) : null)
-    // A connection that ends is no damage to the object, which would be left out.
+    // A dropped connection must not count as a corrupt object, which this setting would skip.
     const own = generic('.*', { 's3.part.retries': '0', 'behavior.on.error': 'log' })
     await using run = await runSource(s3Source, own)
     expect(values(await run.take(20_000))).toEqual(ids.map((id) => ({ id })))

@@ -1,4 +1,4 @@
-// Where the source continues: after an upgrade, and in objects that were replaced under their names.
+// Tests where the source resumes after an upgrade, and in objects that were replaced under the same name.
 import { runSource, type SourcePosition, type SourceRun } from '@millrace/connect'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { s3Source } from '../src/index.ts'
@@ -17,7 +17,10 @@ const take = async (run: SourceRun, count: number): Promise<readonly unknown[]> 
   (await run.take(count)).map(({ value }) => value.value)
 const ofTopic = (id: string | null) => (id === null ? {} : { 'x-amz-meta-topic-id': id })
 
-/** Written by the releases bfbfe45b and 3521d7e3, which have the same format, after five records of `1 2`, `3 4` and `5 6`. */
+/**
+ * The offsets that releases bfbfe45b and 3521d7e3 stored after reading five records from the objects `1 2`, `3 4` and
+ * `5 6`.
+ */
 const RELEASED: readonly SourcePosition[] = [
   {
     sourcePartition: { bucket: 'test', key: 'topics/orders/partition=0/orders+0+0000000000.json' },

@@ -1,4 +1,5 @@
-// After an unclean leader election the worker reads on where the log was truncated, so that other records have offsets that the sink has seen.
+// After an unclean leader election, the worker resumes at the truncation point, so new records reuse offsets that the
+// sink has already seen.
 import { runSink } from '@millrace/connect'
 import { expect, it } from 'vitest'
 import { s3Sink } from '../src/index.ts'

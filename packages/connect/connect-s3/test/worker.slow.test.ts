@@ -1,4 +1,4 @@
-// The sink and the source in a worker, with a topic and a bucket.
+// Tests the sink and the source inside a worker.
 import type { Worker } from '@millrace/connect'
 import type { TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, expect, it } from 'vitest'
@@ -35,7 +35,7 @@ it('keeps both the old and the new records of a topic that is created again whil
   await admin.deleteTopic('orders')
   await admin.createTopic({ name: 'orders', partitions: 1 })
   await send(['new 1', 'new 2', 'new 3', 'new 4'])
-  // The last old record was still in memory.
+  // The last record of the old topic was still buffered, and must be stored too.
   const texts = ['new 1', 'new 2', 'new 3', 'new 4', 'old 1', 'old 2', 'old 3', 'old 4', 'old 5']
   await expect.poll(stored).toEqual(texts.map((text) => JSON.stringify(text)))
   await fetch(`${worker.url}/connectors/lake`, { method: 'DELETE' })
@@ -49,7 +49,7 @@ it('does not store what the source has restored from the directory of the sink',
   const own = { 'connector.class': 's3-sink', topics: 'events', 'format.class': 'JsonFormat', 'flush.size': '1' }
   await configure(worker, 'archive', { ...server.config, ...own })
   await configure(worker, 'restore', { ...server.config, 'connector.class': 's3-source', 's3.poll.interval.ms': '50' })
-  // The record, and the copy that was ordered.
+  // The sink consumes two records: the original, and the copy that the source restored.
   const committed = async (): Promise<unknown> => (await admin.groups.offsets('connect-archive'))[0]?.offset
   await expect.poll(committed).toBe(2)
   expect(server.keys).toEqual(['topics/events/partition=0/events+0+0000000000.json'])

@@ -4,7 +4,7 @@ export type ConfigType = 'BOOLEAN' | 'STRING' | 'INT' | 'SHORT' | 'LONG' | 'DOUB
 /** The definition of a configuration key. */
 export interface ConfigKey {
   readonly type: ConfigType
-  /** The value if the user gives none. Without it the key is required, and with null it is optional. */
+  /** The default value. If omitted, the key is required. If null, the key is optional. */
   readonly default?: string | number | boolean | readonly string[] | null
   readonly doc: string
   /** The allowed values. They are case-insensitive; the task gets the value as it is written here. */
@@ -23,7 +23,7 @@ export interface ConfigKey {
   readonly group?: string
   /** The label of the key in consoles. Default: the key. */
   readonly displayName?: string
-  /** A key of other implementations that has no effect here. One warning lists all that are set. */
+  /** Marks a key that is accepted for compatibility but has no effect. One warning lists all such keys that are set. */
   readonly ignored?: boolean
 }
 

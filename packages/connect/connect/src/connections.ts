@@ -15,7 +15,10 @@ import {
 import { keysWithoutEffect } from './settings/common-keys.ts'
 import type { WorkerConfig } from './settings/worker-config.ts'
 
-/** How one connector reaches the cluster and the schema registry. Disposing of it closes the clients that only this connector has. */
+/**
+ * A connector's connections to the cluster and the schema registry. Disposing of it closes the clients that are not
+ * shared.
+ */
 export interface ConnectorConnection extends AsyncDisposable {
   readonly clients: Readonly<Record<ClientRole, Client>>
   readonly registries: Registries
@@ -23,7 +26,7 @@ export interface ConnectorConnection extends AsyncDisposable {
 
 type Logins = Readonly<Record<ClientRole, Login>>
 
-/** What the override policy `Principal` allows, as in Kafka Connect. */
+/** Matches the settings that the `Principal` override policy allows, as in Kafka Connect. */
 const PRINCIPAL_KEY = /^\w+\.override\.(security\.protocol|sasl\.jaas\.config|sasl\.mechanism)$/
 
 /**
@@ -31,20 +34,23 @@ const PRINCIPAL_KEY = /^\w+\.override\.(security\.protocol|sasl\.jaas\.config|sa
  * and then by `producer.override.…` of the connector; likewise for `consumer` and `admin`.
  */
 export class Connections {
-  /** For the group and the internal topics. */
+  /** The worker's own client, for its group and the internal topics. */
   readonly client: Client
   private readonly config: WorkerConfig
   private readonly worker: Login
   private readonly logins: Logins
   private readonly shared: ReadonlyMap<Login, Client>
 
-  /** Rejects with `MillraceError` CONFIG_INVALID. */
+  /**
+   * Creates the connections from the worker's settings. Rejects with `MillraceError` CONFIG_INVALID if they are
+   * invalid.
+   */
   static async read(config: WorkerConfig): Promise<Connections> {
     const worker = await workerLogin(config)
     const logins = { producer: worker, consumer: worker, admin: worker }
     for (const role of CLIENT_ROLES)
       logins[role] = (await overriddenLogin(worker, config.properties, `${role}.`)) ?? worker
-    // Wrong registry settings must stop the worker, and not each of its connectors.
+    // Validate the registry settings now, so that an error stops the worker instead of failing every connector.
     await registryConnections({}, config.properties, worker.options)
     return new Connections(config, worker, logins)
   }
@@ -57,7 +63,10 @@ export class Connections {
     this.client = this.shared.get(worker) as Client
   }
 
-  /** `properties` are those of the connector, with the secrets in place of their references. Rejects with `MillraceError` CONFIG_INVALID. */
+  /**
+   * Opens a connector's clients. Secret references in `properties` must already be resolved. Rejects with
+   * `MillraceError` CONFIG_INVALID for invalid settings.
+   */
   async open(connector: Connector, properties: Properties): Promise<ConnectorConnection> {
     const [problem] = this.problems(connector, properties)
     if (problem !== undefined) throw new MillraceError('CONFIG_INVALID', problem.message)
@@ -73,7 +82,7 @@ export class Connections {
     }
   }
 
-  /** The client settings of a connector that the worker forbids, or that are in the wrong place. */
+  /** Reports a connector's client settings that the override policy forbids, or that have the wrong prefix. */
   problems(connector: Connector, properties: Properties): readonly ConfigProblem[] {
     const policy = this.config['connector.client.config.override.policy']
     const isAllowed = (key: string): boolean => policy === 'All' || (policy === 'Principal' && PRINCIPAL_KEY.test(key))
@@ -87,7 +96,9 @@ export class Connections {
     return misplaced === null ? forbidden : [...forbidden, misplaced]
   }
 
-  /** Authenticates users of the cluster at the REST API; null if authentication is disabled. */
+  /**
+   * Returns the authenticator that checks REST API users against the cluster, or null if authentication is disabled.
+   */
   authenticator(): ClusterAuthenticator | null {
     const { options } = this.worker
     if (this.config['rest.users'].length === 0 || !options.sasl) return null
@@ -99,7 +110,10 @@ export class Connections {
     return this.closeAll(this.shared)
   }
 
-  /** A client for which neither the connector nor the worker has settings follows the connector's main client, so that one override suffices. */
+  /**
+   * Resolves the login for each client role. A role without settings of its own inherits from the connector's main
+   * client, so that one override is enough.
+   */
   private async connectorLogins(main: ClientRole, properties: Properties): Promise<Logins> {
     const overridden = (role: ClientRole) => overriddenLogin(this.logins[role], properties, `${role}.override.`)
     const own = await overridden(main)

@@ -20,7 +20,7 @@ export interface ConfigProblem {
   readonly message: string
 }
 
-/** What the functions of a connector get besides the configuration. */
+/** The context passed to a connector's functions along with its configuration. */
 export interface ConfigContext {
   /** The raw configuration, for keys whose names are not fixed, such as `column.mask.with.8.chars`. */
   readonly properties: Properties
@@ -31,11 +31,14 @@ export interface ConfigContext {
 interface ConnectorClass<Keys extends ConfigKeys> {
   /** The short name in `connector.class`, such as `postgres`. */
   readonly name: string
-  /** Aliases, such as the Java class whose keys it understands. */
+  /** Other names for `connector.class`, such as the Java class that this connector is compatible with. */
   readonly aliases?: readonly string[]
   readonly version: string
   readonly config: Keys
-  /** Whether a key that `config` lacks has an effect, because its name is not fixed, such as `column.mask.with.8.chars`. The worker warns of the others. */
+  /**
+   * Whether the connector accepts a key with a variable name, such as `column.mask.with.8.chars`. The worker warns
+   * about any other key that is not in `config`.
+   */
   hasKey?(key: string): boolean
   /** Checks what cannot be validated key by key, for example that the database responds. Called by the REST API's validation, and by the worker before the start. */
   validate?(
@@ -43,8 +46,8 @@ interface ConnectorClass<Keys extends ConfigKeys> {
     context: ConfigContext,
   ): Promise<readonly ConfigProblem[]> | readonly ConfigProblem[]
   /**
-   * Divides the work among at most `tasks.max` tasks: returns for each the settings that it gets besides those of the connector. Without it a source has
-   * one task, and a sink `tasks.max` tasks, which share the partitions of the topics.
+   * Divides the work among at most `tasks.max` tasks, and returns each task's additional settings. By default, a source
+   * has one task, and a sink has `tasks.max` tasks that share the topic partitions.
    */
   taskConfigs?(
     config: ConfigOf<Keys>,
@@ -57,13 +60,19 @@ export interface SourceConnector<Keys extends ConfigKeys = ConfigKeys> extends C
   readonly kind: 'source'
   /** Whether a restart from the last offset neither duplicates nor skips records, so that the worker can write exactly once. Default: false. */
   exactlyOnce?(config: ConfigOf<Keys>): boolean
-  /** Whether its records mark the transaction boundaries of the source (`endsTransaction`). Default: false. */
+  /**
+   * Whether the connector marks the source's transaction boundaries with `endsTransaction` on its records. Default:
+   * false.
+   */
   endsTransactions?(config: ConfigOf<Keys>): boolean
   /** Checks a position that a user sets through the REST API. Throws if the connector could not start there. */
   checkPosition?(position: SourcePosition): void
-  /** Lets `millrace connector verify` compare the tables with their topics. `offset` and `offsets` of the context follow the running tasks. */
+  /**
+   * Lets `millrace connector verify` compare the tables with their topics. `context.offset` and `context.offsets`
+   * reflect the progress of the running tasks.
+   */
   verifier?(context: SourceContext<ConfigOf<Keys>>): Promise<SourceVerifier>
-  /** Returns a new task, each time that one starts or restarts. Open connections in its `start`, not here. */
+  /** Creates a task. Called on every task start and restart. Open connections in the task's `start`, not here. */
   createTask(): SourceTask<ConfigOf<Keys>>
 }
 
@@ -72,13 +81,13 @@ export interface SinkConnector<Keys extends ConfigKeys = ConfigKeys> extends Con
   readonly kind: 'sink'
   /** Lets `millrace connector verify` compare the topics with their tables. */
   verifier?(context: TaskContext<ConfigOf<Keys>>): Promise<SinkVerifier>
-  /** Returns a new task, each time that one starts or restarts. Open connections in its `start`, not here. */
+  /** Creates a task. Called on every task start and restart. Open connections in the task's `start`, not here. */
   createTask(): SinkTask<ConfigOf<Keys>>
 }
 
 export type Connector<Keys extends ConfigKeys = ConfigKeys> = SourceConnector<Keys> | SinkConnector<Keys>
 
-/** What every task gets. */
+/** The context that the worker provides to every task. */
 export interface TaskContext<Config> {
   readonly config: Config
   /** The raw configuration, for keys whose names are not fixed. */
@@ -103,13 +112,13 @@ export type FailureMode = 'fail' | 'warn' | 'ignore'
 
 export interface SourceContext<Config> extends TaskContext<Config> {
   /**
-   * Reports input that cannot become a record. If the settings skip it, it is counted, and the task continues after it. Otherwise this throws an error,
-   * which `poll` must pass on.
+   * Reports input that cannot be converted to a record. If the error settings allow skipping it, it is counted and the
+   * task continues. Otherwise this throws, and `poll` must let the error propagate.
    */
   reject(position: SourcePosition, error: unknown, mode?: FailureMode | null): void
   /** The last committed offset of a source partition; null if there is none. It is never older than what `committed` has reported to the task. */
   offset(partition: SourceMap): Promise<SourceMap | null>
-  /** All committed offsets of the connector. Those that tasks on other workers have just committed may show later. */
+  /** Returns all committed offsets of the connector. Recent commits from other workers may not be visible yet. */
   offsets(): Promise<readonly SourcePosition[]>
 }
 
@@ -127,9 +136,12 @@ export interface SourceTask<Config> {
    * {@link SourceRemoval} deletes it. After an empty array the worker polls again. It does not poll while too much is in flight.
    */
   poll(): Promise<readonly (SourceRecord | SourcePosition | SourceRemoval)[]>
-  /** The records up to these positions are in their topics, and the offsets are committed: the source may now discard them. */
+  /**
+   * Called when the records up to these positions are written and their offsets committed. The source may now discard
+   * them.
+   */
   committed?(positions: readonly SourcePosition[]): Promise<void> | void
-  /** Called once at the end, also when `start` has failed. */
+  /** Called once at the end, even if `start` has failed. */
   stop?(): Promise<void> | void
 }
 
@@ -137,19 +149,28 @@ export interface SourceTask<Config> {
 export interface TopicDescription {
   readonly id: string
   readonly partitions: number
-  /** Rises with each restore of the cluster, which keeps the ID but reuses the offsets after the restore point. Absent before the first one. */
+  /**
+   * Increases with each restore of the cluster. A restore keeps the topic ID, but reuses the offsets after the restore
+   * point. Absent until the first restore.
+   */
   readonly restores?: number
   /**
-   * Changes with each undelete of the topic, which keeps the ID but can reuse uncommitted offsets, and after every
-   * 1,000 leader elections. Absent before that.
+   * Changes with each undelete of the topic, and also after every 1,000 leader elections. An undelete keeps the topic
+   * ID, but can reuse uncommitted offsets. Absent until it first changes.
    */
   readonly undeletes?: number
 }
 
-/** The topic of another cluster from which `millrace migrate` has copied the first records of a partition, with their offsets. */
+/**
+ * The topic in another cluster that a partition's first records were copied from, at the same offsets, by
+ * `millrace migrate`.
+ */
 export interface PartitionOrigin {
   readonly id: string
-  /** Records from this offset on are not the origin's, although it may have had such offsets before a failover. Infinite until the copy is promoted. */
+  /**
+   * The offset after the last copied record, or infinity until the mirror topic is promoted. After a failover, the
+   * origin may have had different records beyond this offset.
+   */
   readonly endOffset: number
 }
 
@@ -160,21 +181,28 @@ export interface SinkContext<Config> extends TaskContext<Config> {
   resume(partitions: readonly TopicPartition[]): void
   /** Continues reading from another offset. */
   seek(position: SinkOffset): void
-  /** Reports a record that cannot be stored. Depending on the settings it goes to the dead letter queue, is skipped, or fails the task: then this rejects. */
+  /**
+   * Reports a record that cannot be stored. Depending on the settings, the record goes to the dead letter queue, is
+   * skipped, or fails the task. In the last case, the promise rejects.
+   */
   reject(record: SinkRecord, error: Error, mode?: FailureMode | null): Promise<void>
   /** The current ID and partition count of a topic. A new ID means that the topic was deleted and recreated. */
   topic(name: string): Promise<TopicDescription>
   /**
-   * Null if the partition is no copy, or the end of the copied records is unknown. Call it only after finding another topic ID in the target system:
-   * it needs `DescribeConfigs` on the topic. Without that ACL, it warns and resolves with null.
+   * Returns where a migrated partition was copied from. Null if it was not migrated, or if the end of the copied
+   * records is unknown.
+   *
+   * This needs `DescribeConfigs` on the topic, so call it only after finding a different topic ID in the target system.
+   * Without that ACL, it warns and resolves with null.
    */
   origin(partition: TopicPartition): Promise<PartitionOrigin | null>
   /**
-   * Resolves when the task is sure to still own its partitions: immediately, except after a long process pause. `put` and `flush` are called only then. A task
-   * calls it again before a write that comes later, after a wait or in the background, and could overwrite what another task has written meanwhile.
+   * Resolves once the task is known to still own its partitions. That is immediate, except after a long process pause.
+   * The worker checks this before `put` and `flush`. Call it again before any delayed or background write that could
+   * overwrite another task's data.
    *
-   * Rejects with a retriable error if the task was removed from the group, until `close` has revoked its partitions. If `put` throws that error, it is retried
-   * without their records.
+   * If the task was removed from the group, this rejects with a retriable error until `close` has revoked its
+   * partitions. If `put` throws that error, it is retried without the records of those partitions.
    */
   certainty(): Promise<void>
   /** Calls `flush` and commits soon, without waiting for `offset.flush.interval.ms`. */
@@ -185,8 +213,9 @@ export interface SinkClosing {
   /** The task was removed from the group, for example after a process pause. Another task may own its partitions, and the returned offsets are not committed. */
   readonly isLate: boolean
   /**
-   * The topic was deleted and recreated. Its records are not redelivered: what is not stored now is lost. The returned offsets are not committed,
-   * and `open` is called for the partition of the new topic, which starts at its first offset.
+   * Whether the topic was deleted and recreated. Its records are not redelivered, so anything not stored now is lost.
+   * The returned offsets are not committed, and `open` is called for the new topic's partition, which starts at its
+   * first offset.
    */
   readonly isDeleted?: boolean
 }
@@ -200,25 +229,30 @@ export interface SinkClosing {
 export interface SinkTask<Config> {
   /** Called once before the other methods, with the task's settings. Connect to the target system here. */
   start?(context: SinkContext<Config>): Promise<void> | void
-  /** These partitions were assigned to the task, in addition to those that it had. */
+  /** Called with the partitions that were newly assigned to the task. */
   open?(partitions: readonly TopicPartition[]): Promise<void> | void
   /**
-   * Stores records, which are in order per partition. Their offsets go back only when an unclean leader election has truncated it. A task with `flush` may
-   * store them later, but resolves only when it has capacity for more.
+   * Stores records, which arrive in order within each partition. Offsets go backwards only if an unclean leader
+   * election has truncated the partition. A task that implements `flush` may buffer the records, but should resolve
+   * only when it has room for more.
    */
   put(records: readonly SinkRecord[]): Promise<void>
   /**
-   * Returns the offsets up to which everything is stored, of the partitions where they have changed. Called at the interval `offset.flush.interval.ms`,
-   * also when there are no new records. Without `flush` all records are treated as stored when `put` resolves.
+   * Returns the offset up to which everything is stored, for each partition that has advanced. Called every
+   * `offset.flush.interval.ms`, even without new records. Without `flush`, all records count as stored when `put`
+   * resolves.
    */
   flush?(): Promise<readonly SinkOffset[]> | readonly SinkOffset[]
-  /** The group has committed these offsets: the next task starts there or later. */
+  /** Called after the group has committed these offsets. The next task starts there or later. */
   committed?(offsets: readonly SinkOffset[]): void
-  /** These partitions are revoked, or the task stops. It stores what it can now, and returns the offsets as `flush` does: the next task resumes there. */
+  /**
+   * Called when partitions are revoked or the task stops. Store as much as possible, and return offsets as `flush`
+   * does. The next task resumes from them.
+   */
   close?(
     partitions: readonly TopicPartition[],
     how: SinkClosing,
   ): Promise<readonly SinkOffset[]> | readonly SinkOffset[]
-  /** Called once at the end, also when `start` has failed. */
+  /** Called once at the end, even if `start` has failed. */
   stop?(): Promise<void> | void
 }

@@ -1,21 +1,30 @@
-// A missing ACL says nothing about a record or a task. It is reported where the operator looks, and what it denied is retried until it is granted.
+// A missing ACL is not the fault of a record or a task. Denials are reported to the operator, and the denied operation
+// is retried until the ACL is granted.
 import { isRetriable, type Logger } from '@millrace/base'
 import { isAccessError } from '@millrace/client'
 
-/** How often the worker retries its own requests while they are denied. */
+/** The interval at which the worker retries its own denied requests. */
 export const DENIED_RETRY_MS = 1_000
-/** The longest backoff of a task or connector that was denied, so that it continues soon after the grant. */
+/**
+ * The maximum backoff after a denial. It is short, so that a task or connector resumes soon after the ACL is granted.
+ */
 export const DENIED_BACKOFF_MAX_MS = 5_000
-/** A denial that has not recurred for this long is over. */
+/** A denial is considered resolved if it has not recurred for this long. */
 const EXPIRY_MS = 5 * DENIED_RETRY_MS
 const LOG_INTERVAL_MS = 60_000
 
-/** Whether a step may be retried in place. The registry marks its 401 and 403 as retriable, but they must fail the task to appear in its status. */
+/**
+ * Whether a step may be retried without failing the task. The registry client marks 401 and 403 as retriable, but they
+ * must fail the task so that they appear in its status.
+ */
 export function isTransient(error: unknown): boolean {
   return isRetriable(error) && !isAccessError(error)
 }
 
-/** What the cluster denies the worker itself: its group and its internal topics. The status topic may be among them, so this is kept in memory. */
+/**
+ * Tracks authorization errors for the worker's own group and internal topics. They are kept in memory, because the
+ * status topic may itself be denied.
+ */
 export class WorkerDenials {
   private readonly log: Logger
   private last: { readonly error: Error; readonly atMs: number } | null = null
@@ -28,12 +37,12 @@ export class WorkerDenials {
     this.log = log
   }
 
-  /** Null if nothing is denied now. */
+  /** The current denial, or null if there is none. */
   get current(): Error | null {
     return this.last !== null && performance.now() - this.last.atMs < EXPIRY_MS ? this.last.error : null
   }
 
-  /** The caller retries, and reports the error again each time. */
+  /** Records a denial. Callers must report it again on each failed retry, or it expires. */
   report(error: Error): void {
     const nowMs = performance.now()
     this.last = { error, atMs: nowMs }

@@ -7,7 +7,7 @@ const parts =
   (value: number | bigint): number =>
     typeof value === 'bigint' ? Number(value / BigInt(inMs)) : Math.floor(value / inMs)
 
-/** Types whose numbers are times, in Kafka Connect and Debezium. */
+/** Converters to epoch milliseconds for the time types of Kafka Connect and Debezium. */
 const TYPES: Readonly<Record<string, (value: number | bigint) => number>> = {
   [DATE]: days,
   [TIMESTAMP]: Number,
@@ -17,7 +17,7 @@ const TYPES: Readonly<Record<string, (value: number | bigint) => number>> = {
   'io.debezium.time.NanoTimestamp': parts(1_000_000),
 }
 
-/** The milliseconds since 1970 that a number with this schema represents; null if its type does not specify that. */
+/** Converts a value of a logical time type to milliseconds since the epoch. Returns null for other types. */
 export function timeOf(schema: Schema | null | undefined, value: unknown): number | null {
   const read = TYPES[schema?.name ?? '']
   return read === undefined || (typeof value !== 'number' && typeof value !== 'bigint') ? null : read(value)

@@ -4,13 +4,13 @@ import { MAX_TIMER_MS, timerMs } from '@millrace/base'
 export interface PauseOptions {
   /** Ends the pause early. */
   readonly signal?: AbortSignal
-  /** False: the pause does not keep the process alive. */
+  /** If false, the pause does not keep the process alive. */
   readonly ref?: boolean
 }
 
 /**
- * Resolves after a delay of any length, or when the signal is aborted. Never rejects. Users write a year or more for "never", which overflows a
- * Node timer: it would fire immediately.
+ * Resolves after a delay of any length, or when the signal is aborted. Never rejects. Users configure a year or more to
+ * mean "never", which would overflow a Node timer and fire immediately.
  */
 export async function pause(ms: number, options: PauseOptions = {}): Promise<void> {
   for (let leftMs = ms; ; leftMs -= MAX_TIMER_MS) {

@@ -6,7 +6,7 @@ import type { Connector } from './connector.ts'
 import { fileSink } from './file/file-sink.ts'
 import { fileSource } from './file/file-source.ts'
 
-/** The names of packages with connectors. */
+/** Matches the names of connector packages. */
 const PACKAGE = /^(?:@[^/]+\/connect-.+|millrace-connect-.+)$/
 
 /** Finds connectors by the name in `connector.class`: the built-in ones, those of the application, and those of packages. */
@@ -19,7 +19,10 @@ export class Plugins {
   /** The connectors of each package that was loaded, by its specifier. */
   private readonly loaded = new Map<string, Promise<readonly Connector[]>>()
 
-  /** `paths` are packages or files, from `plugin.path`. Packages `@millrace/connect-…` and `millrace-connect-…` are found without it, unless `onlyPaths`. */
+  /**
+   * `paths` lists the packages or files in `plugin.path`. Installed `@millrace/connect-…` and `millrace-connect-…`
+   * packages are found automatically, unless `onlyPaths` is set.
+   */
   constructor(connectors: readonly Connector[], paths: readonly string[], log: Logger, { onlyPaths = false } = {}) {
     this.own = [fileSource, fileSink, ...connectors]
     this.paths = paths
@@ -27,7 +30,10 @@ export class Plugins {
     this.findsPackages = !onlyPaths
   }
 
-  /** Null if there is no such connector. Loads one package after the other until one has it, because each costs memory. */
+  /**
+   * Finds a connector by name, or returns null. Packages are loaded one at a time until it is found, because each costs
+   * memory.
+   */
   async find(name: string): Promise<Connector | null> {
     const isNamed = (one: Connector): boolean => connectorNames(one).includes(name)
     const own = this.own.find(isNamed)
@@ -50,7 +56,7 @@ export class Plugins {
     return this.installed
   }
 
-  /** Never rejects. */
+  /** Loads a package's connectors. Never rejects. */
   private load(specifier: string): Promise<readonly Connector[]> {
     const known = this.loaded.get(specifier)
     if (known !== undefined) return known
@@ -71,7 +77,7 @@ export class Plugins {
   }
 }
 
-/** All names under which a configuration may name a connector. */
+/** Returns all names that `connector.class` accepts for a connector. */
 export function connectorNames({ name, aliases = [] }: Connector): readonly string[] {
   return [name, ...aliases]
 }
@@ -90,14 +96,20 @@ function toSpecifier(path: string): string {
   return path.startsWith('.') || isAbsolute(path) ? pathToFileURL(resolve(path)).href : path
 }
 
-/** The files of the packages. Those whose name occurs in the name of the connector come first, such as `connect-mysql` for `io.debezium.connector.mysql.…`. */
+/**
+ * Returns the packages' entry files, likeliest first. A package is likely if its name occurs in the connector's, as
+ * with `connect-mysql` and `io.debezium.connector.mysql.…`.
+ */
 function sortByLikelihood(packages: ReadonlyMap<string, string>, connector: string): readonly string[] {
   const isLikely = (name: string): boolean => connector.toLowerCase().includes(name.replace(/^.*connect-/, ''))
   const sorted = [...packages].toSorted(([one], [other]) => Number(isLikely(other)) - Number(isLikely(one)))
   return sorted.map(([, file]) => file)
 }
 
-/** The packages with connectors in the `node_modules` of the application and of the working directory: their names, and the files to import. */
+/**
+ * Finds connector packages in the `node_modules` of the application and the working directory. Maps each name to its
+ * entry file.
+ */
 function installedPackages(): ReadonlyMap<string, string> {
   const starts = [process.cwd(), dirname(process.argv[1] ?? ''), import.meta.dirname]
   const directories = new Set(starts.flatMap(ancestorDirectories).map((directory) => join(directory, 'node_modules')))

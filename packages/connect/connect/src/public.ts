@@ -1,5 +1,5 @@
-// What users import from the installed package, to write connectors. Every later version must keep these names. `index.ts` has them too, with the worker and
-// what the connectors of this repository share.
+// The public API for connector authors. Future versions must keep these names. `index.ts` exports them too, along with
+// the worker and the helpers that this repository's connectors share.
 export type { Logger } from '@millrace/base'
 export type { ConfigKey, ConfigKeys, ConfigOf, ConfigType } from './config.ts'
 export type {

@@ -6,10 +6,13 @@ export interface Data {
   readonly value: unknown
 }
 
-/** No key, or the value of a tombstone. Use {@link isTombstone} to detect one: the worker has its own copy of this object. */
+/**
+ * A missing key, or a tombstone's value. Detect tombstones with {@link isTombstone}, not by identity, because the
+ * worker has its own copy of this object.
+ */
 export const NOTHING: Data = Object.freeze({ schema: null, value: null })
 
-/** Whether a key, a value or a header is null. Its schema makes no difference, and neither does a default in it. */
+/** Whether a key, value or header is null, regardless of its schema and the schema's default. */
 export function isNull({ value }: Data): boolean {
   return value === null || value === undefined
 }
@@ -22,7 +25,10 @@ export function isTombstone(record: { readonly value: Data }): boolean {
 /** A header of a record. A record can have several with the same key. */
 export interface Header extends Data {
   readonly key: string
-  /** The bytes in the topic. A sink gets them besides the converted value. If a source sets them, they are written without the header converter. */
+  /**
+   * The header's raw bytes. Sinks receive them along with the converted value. If a source sets them, they bypass the
+   * header converter.
+   */
   readonly raw?: Uint8Array
 }
 
@@ -33,7 +39,10 @@ export type SourceMap = Readonly<Record<string, string | number | bigint | boole
 export interface SourcePosition {
   readonly sourcePartition: SourceMap
   readonly sourceOffset: SourceMap
-  /** A transaction of the source ends here. With `transaction.boundary=connector` the transaction in the topics ends here, too. */
+  /**
+   * Marks the end of a transaction in the source. With `transaction.boundary=connector`, it also ends the Kafka
+   * transaction.
+   */
   readonly endsTransaction?: boolean
 }
 
@@ -45,10 +54,13 @@ export interface SourceRemoval {
   readonly endsTransaction?: boolean
 }
 
-/** The header of records that were copied from another system, with their location there. */
+/** The header that gives the original location of a record copied from another system. */
 export const COPIED_FROM = '__connect.copied.from'
 
-/** A record that a source connector has read. After a restart the connector gets the last offset of each source partition whose records are in the topic. */
+/**
+ * A record that a source connector has read. After a restart, the connector gets the offset of the last written record
+ * of each source partition.
+ */
 export interface SourceRecord extends SourcePosition {
   readonly topic: string
   /** The partition of the topic to write to. Default: the key decides. */
@@ -60,7 +72,10 @@ export interface SourceRecord extends SourcePosition {
   readonly headers?: readonly Header[]
   /** The time of the record, in milliseconds since 1970. Default: the time of the write. */
   readonly timestamp?: number
-  /** Where sinks may have stored the record. It is written as the header {@link COPIED_FROM}, by which a sink skips records from its own location. */
+  /**
+   * The location that the record was read from, if a sink may have stored it there. It is written as the
+   * {@link COPIED_FROM} header, so that the sink can skip its own records.
+   */
   readonly copiedFrom?: string
 }
 
@@ -70,7 +85,7 @@ export interface TopicPartition {
   readonly partition: number
 }
 
-/** A record of a topic for a sink connector. */
+/** A consumed record, as a sink connector receives it. */
 export interface SinkRecord {
   /** The topic after the transformations of the connector. It determines the table, index or file. */
   readonly topic: string
@@ -94,8 +109,9 @@ const TEXT = '__debezium_unavailable_value'
 const isDefaultPlaceholder = placeholderTest(TEXT)
 
 /**
- * Whether a change event lacks the value of this column, so that a sink must leave it unchanged. Where the type of the column cannot hold Debezium's
- * placeholder, it is in a part of the value: in a field, a list or a map, or as the numbers of its bytes, or as its bits.
+ * Whether a value is Debezium's "unavailable" placeholder, so that a sink must leave the column unchanged. For types
+ * that cannot hold the placeholder directly, it is embedded in a field, list or map, or encoded as an array of bytes or
+ * bits.
  */
 export function isUnavailable(value: unknown): boolean {
   return isDefaultPlaceholder(value)
@@ -105,7 +121,7 @@ export function isUnavailable(value: unknown): boolean {
 export function placeholderTest(text: string): (value: unknown) => boolean {
   const bytes = Buffer.from(text)
   const bits = [...bytes].flatMap((byte) => Array.from({ length: 8 }, (_, bit) => ((byte >> (7 - bit)) & 1) === 1))
-  // The bytes in JSON without a schema.
+  // In schemaless JSON, the placeholder's bytes appear as Base64.
   const base64 = bytes.toString('base64')
   const isMarker = (value: unknown): boolean => {
     if (typeof value === 'string') return value === text || value === base64

@@ -54,7 +54,10 @@ export interface Field {
   readonly schema: Schema
 }
 
-/** What is written for a value. A missing one has the default of its schema. So has a null, if the schema does not allow it or if `nullIsDefault`. */
+/**
+ * Applies the schema's default to a missing value. A null also gets the default if the schema is not optional, or if
+ * `nullIsDefault` is set.
+ */
 export function orDefault(schema: Schema, value: unknown, { nullIsDefault }: NullOptions): unknown {
   if (value === null && schema.optional === true && !nullIsDefault) return null
   return value ?? schema.default ?? null
@@ -62,7 +65,7 @@ export function orDefault(schema: Schema, value: unknown, { nullIsDefault }: Nul
 
 /** How a null in an optional field with a default is handled. */
 export interface NullOptions {
-  /** A null becomes the default of its schema. */
+  /** Whether a null is replaced with its schema's default. */
   readonly nullIsDefault: boolean
 }
 

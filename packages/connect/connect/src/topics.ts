@@ -2,8 +2,8 @@ import { ErrorCode } from '@millrace/base'
 import { type Admin, AuthorizationError, KafkaError, type NewTopic } from '@millrace/client'
 
 /**
- * Creates a topic that the caller writes to, unless it exists. Resolves with the number of partitions that it had, or null if it is new. A topic that the
- * user may not see is an error, and never taken for a missing one.
+ * Creates a topic unless it exists. Resolves with its existing partition count, or null if it is new. If the user may
+ * not describe the topic, this rejects rather than treating it as missing.
  */
 export async function ensureTopic(admin: Admin, topic: NewTopic): Promise<number | null> {
   try {
@@ -13,13 +13,16 @@ export async function ensureTopic(admin: Admin, topic: NewTopic): Promise<number
     if (!isUnknownTopic(error)) throw error
   }
   await admin.createTopic(topic).catch((error: unknown) => {
-    // Another worker or task has just created it.
+    // Another worker or task may have just created the topic.
     if (!(error instanceof KafkaError && error.code === ErrorCode.TOPIC_ALREADY_EXISTS)) throw error
   })
   return null
 }
 
-/** Why the user may not describe a topic; null if it may, whether or not the topic exists. */
+/**
+ * Returns the authorization error if the user may not describe a topic. Otherwise returns null, whether or not the
+ * topic exists.
+ */
 export async function denialFor(admin: Admin, topic: string, signal?: AbortSignal): Promise<AuthorizationError | null> {
   try {
     await admin.describeTopic(topic, signal === undefined ? {} : { signal })
@@ -34,7 +37,7 @@ export async function denialFor(admin: Admin, topic: string, signal?: AbortSigna
 export async function isWriteDenied(admin: Admin, topic: string, signal: AbortSignal): Promise<boolean> {
   try {
     const operations = await admin.authorizedTopicOperations(topic, { signal })
-    // The request itself needs `describe`, so a list without it is from a broker that does not report operations.
+    // This request itself requires `describe`. If the list lacks it, the broker does not report authorized operations.
     return operations !== null && operations.includes('describe') && !operations.includes('write')
   } catch (error) {
     return error instanceof AuthorizationError

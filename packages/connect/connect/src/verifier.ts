@@ -1,17 +1,23 @@
 import type { Data, SinkRecord, SourceRecord } from './record.ts'
 
-/** Describes what is still pending, such as `the connector is at 0/16B3748`; null when the wait is over. The worker polls it. */
+/**
+ * A check that the worker polls. It returns what is still pending, such as `the connector is at 0/16B3748`, or null
+ * when the wait is over.
+ */
 export type Wait = () => Promise<string | null>
 
 /** What a source provides for `millrace connector verify`. It has its own connection, and may run in another worker than the task. */
 export interface SourceVerifier {
   /** The tables that the connector captures. */
   tables(): Promise<readonly SourceTable[]>
-  /** Waits until queries see all changes that are in the log of the database now. */
+  /** Returns a wait that ends when all changes now in the database's log are visible to queries. */
   visibility(): Promise<Wait>
-  /** Waits until the committed offsets have passed all changes that queries see now, and no snapshot is incomplete. */
+  /**
+   * Returns a wait that ends when the committed offsets cover all currently visible changes, and no snapshot is in
+   * progress.
+   */
   delivery(): Promise<Wait>
-  /** Why the connector cannot repair; null if it can. */
+  /** The reason why the connector cannot repair its topics, or null if it can. */
   readonly repairProblem: string | null
   /** The placeholder for a value that a change has not touched, if it is not `__debezium_unavailable_value`. */
   readonly placeholder?: string
@@ -28,10 +34,10 @@ export interface SourceTable {
   open(): Promise<OpenSourceTable>
 }
 
-/** A row as the record that a snapshot would make of it. */
+/** A table row, converted to the record that a snapshot would emit. */
 export interface SourceRow {
   readonly record: SourceRecord
-  /** The text by which `reread` finds the row. */
+  /** The locator to pass to `reread` for this row. */
   readonly place: string
 }
 
@@ -39,33 +45,36 @@ export interface SourceRow {
 export interface OpenSourceTable {
   /** The record of an arbitrary row, synthesized if the table is empty. */
   readonly example: SourceRecord
-  /** The records for the deletion of a row; without a key, those of the example. */
+  /** Returns the records that deleting a row would produce. `key` defaults to the example's key. */
   deletion(key?: Data): readonly SourceRecord[]
-  /** All rows, in key ranges. Each key is read once. */
+  /** Reads all rows, one key range at a time. Each key is read once. */
   rows(): AsyncIterable<readonly SourceRow[]>
-  /** Signals the task to write these rows again; null for all rows. */
+  /** Signals the task to emit the given rows again, or all rows if `locators` is null. */
   reread(locators: readonly string[] | null): Promise<void>
   /** Signals the task to track which keys change from this log position on. */
   watch(): Promise<KeyWatch>
 }
 
-/** Signals to a task that tracks which keys of a table change. */
+/** Controls a watch, during which the task tracks which keys of a table change. */
 export interface KeyWatch {
-  /** Requests delete events for those keys that have not changed. */
+  /** Requests delete events for the given keys, except those that have changed since the watch began. */
   remove(keys: readonly Data[]): Promise<void>
   /** Signals the task to stop tracking the keys. */
   end(): Promise<void>
 }
 
-/** A value as canonical text; `false` where a record indicates that the value is unchanged. */
+/** A column value as canonical text, or `false` if the record marks it as unchanged. */
 export type Cell = string | null | false
 
-/** A column of rows that are compared. */
+/** A column in a comparison of rows. */
 export interface ComparedColumn {
   readonly name: string
-  /** Values of different types are not comparable. Null if it is unknown. */
+  /** The column's type, or null if it is unknown. Values of different types cannot be compared. */
   readonly type: string | null
-  /** Of a column of a table: why values that differ may still be the same; null if they are not. */
+  /**
+   * For a table's column, returns a reason why two differing values may still be equivalent, or null if they really
+   * differ.
+   */
   readonly doubt?: (inTopic: string | null, inTable: string | null) => string | null
 }
 
@@ -75,7 +84,7 @@ export interface RowImage {
   readonly cells: readonly Cell[]
 }
 
-/** A row of a table with the text that identifies it. */
+/** A table row, with its key as text. */
 export interface KeyedRow {
   readonly key: string
   readonly row: RowImage
@@ -89,11 +98,14 @@ export type RowChange =
 
 /** What a sink provides for `millrace connector verify`. It changes nothing. */
 export interface SinkVerifier {
-  /** What the sink does with a record, or why its table cannot be compared. Keys are JSON objects. */
+  /**
+   * Returns the changes that the sink would make for a record, or the reason why its table cannot be compared. Keys are
+   * JSON objects.
+   */
   changesOf(record: SinkRecord): readonly SinkChange[] | Promise<readonly SinkChange[]>
-  /** All rows of a table that `changesOf` has named, in key ranges. */
+  /** Reads all rows of a table that `changesOf` has named, one key range at a time. */
   rows(table: string): AsyncIterable<readonly KeyedRow[]>
-  /** Why a table may legitimately differ from what the records so far have built; null if it may not. */
+  /** Returns a reason why a table may legitimately differ from the records read so far, or null if it must match. */
   doubtOf?(table: string): string | null
   /** Releases the verifier's connections when the comparison ends. */
   close(): Promise<void>

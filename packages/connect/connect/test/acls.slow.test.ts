@@ -21,7 +21,7 @@ type Application = TestApplication & { readonly user: string }
 const SETUPS = ['one user', 'one user, at least once', 'a user for each connector'] as const
 type Setup = (typeof SETUPS)[number]
 
-/** The first is that of the worker. */
+/** Returns the applications that need ACLs in a setup. The first is the worker. */
 function applications(setup: Setup, id: string): readonly Application[] {
   const [group, outputs] = [`workers${id}`, [`out${id}`]]
   const sink = { name: `sink${id}`, topics: [`in${id}`], deadLetterTopic: `dead${id}` }
@@ -58,7 +58,10 @@ class Pipeline implements AsyncDisposable {
     await cluster.client.admin.createTopic({ name: `in${this.id}`, partitions: 1 })
   }
 
-  /** Starts what is not running yet, as a supervisor would. Resolves with whether everything was accepted. */
+  /**
+   * Starts the worker and connectors if they are not running yet, as a supervisor would. Resolves with whether all of
+   * them started.
+   */
   async start(sinkSettings: Properties = { topics: `in${this.id}` }): Promise<boolean> {
     const { id } = this
     this.worker ??= await this.startWorker().catch((error: Error) => (this.said.push(error.message), null))
@@ -87,7 +90,7 @@ class Pipeline implements AsyncDisposable {
   async feed(subjectTopic = `in${this.id}`): Promise<void> {
     const value = String(++this.numbers.available)
     const { admin } = schemaRegistry({ url: cluster.registry, connection: cluster.connection })
-    // Each subject has a schema of its own, because a user may read a schema through any subject that has it.
+    // Give each subject a distinct schema, because a user may read a schema through any subject that has it.
     const schema = JSON.stringify({ type: 'string', 'connect.doc': subjectTopic })
     const header = Buffer.alloc(6)
     header.writeInt32BE(await admin.register(`${subjectTopic}-value`, { schema }), 1)
@@ -130,7 +133,8 @@ class Pipeline implements AsyncDisposable {
         'group.id': `workers${this.id}`,
         'offset.storage.partitions': '1',
         'status.storage.partitions': '1',
-        // A member that is denied its group cannot leave it, so its successor waits for its session to expire.
+        // Use a short session: a member that is denied its group cannot leave it, so its successor must wait for the
+        // timeout.
         'session.timeout.ms': '10000',
         'metadata.max.age.ms': '1000',
         'schema.registry.url': cluster.registry,
@@ -157,7 +161,7 @@ class Pipeline implements AsyncDisposable {
   }
 }
 
-/** Like `expect.poll`, which concurrent tests cannot share. */
+/** A replacement for `expect.poll`, which does not work across concurrent tests. */
 function poll<T>(read: () => T | Promise<T>) {
   const until = (check: (value: T) => void) =>
     vi.waitFor(async () => check(await read()), { interval: 500, timeout: 120_000 })
@@ -167,19 +171,19 @@ function poll<T>(read: () => T | Promise<T>) {
   }
 }
 
-/** The command for a prefix names one of its resources. */
+/** Matches the suggested command for granting an ACL. For a prefixed ACL, the command names a specific resource. */
 function command({ principal, resourceType, resourceName, patternType, operation }: Acl): RegExp {
   const name = patternType === 'prefixed' ? `${resourceName}\\S+` : resourceName
   return new RegExp(`millrace acl add --user ${principal.slice(5)} --${resourceType} ${name} --allow ${operation}(?!-)`)
 }
 
-/** Resolves when the node enforces the change: `addApplication` waits for that. */
+/** Deletes an ACL and waits until the node enforces that, using `addApplication` as a barrier. */
 async function revoke(acl: Acl): Promise<void> {
   await cluster.client.admin.acls.delete([acl])
   await cluster.addApplication({ kind: 'producer', user: 'barrier', topics: ['barrier'] })
 }
 
-/** The other setups repeat most ACLs of the first, so only those that they use differently are removed. */
+/** The ACLs to remove, one per test. The later setups test only the ACLs that they use differently from the first. */
 const CASES = SETUPS.flatMap((setup) =>
   applications(setup, '')
     .flatMap(aclsFor)
@@ -204,7 +208,7 @@ describe.concurrent('a missing ACL is named with its command, and no record is s
       await cluster.client.admin.acls.create([acl])
       await poll(start).toEqual(true)
       await pipeline.expectComplete()
-      // These are used only before the first record.
+      // These ACLs are needed only before the first record, so revoking them later has no effect.
       if (acl.operation === 'create' || acl.operation === 'describe-configs') return
 
       await revoke(acl)

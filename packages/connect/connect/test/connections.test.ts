@@ -15,7 +15,7 @@ const jaas = (user: string): string =>
 const SECURED = { 'security.protocol': 'SASL_SSL', 'sasl.mechanism': 'PLAIN', 'sasl.jaas.config': jaas('worker') }
 const AVRO = { 'value.converter': 'AvroConverter', 'value.converter.schema.registry.url': 'https://127.0.0.1:1' }
 
-/** Reads the settings of a worker and a sink. Clients connect only when they are used. */
+/** Builds the connections for a worker and a sink. No cluster is needed, because clients connect lazily. */
 async function open(worker: Properties, connector: Properties = {}) {
   const properties = workerProperties(['127.0.0.1:1'], worker)
   const connections = await Connections.read(readWorkerConfig(properties).config)

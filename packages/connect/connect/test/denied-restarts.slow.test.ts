@@ -26,7 +26,7 @@ async function startWorker(group: string, connector: Connector): Promise<Worker>
   return startTestWorker(cluster, { connectors: [connector], properties })
 }
 
-/** Resolves, when the node enforces the ACL, with the function that removes it. */
+/** Adds a deny ACL and waits until the node enforces it. Resolves with a function that removes the ACL. */
 async function deny(group: string, resourceName: string, operation: NewAcl['operation']) {
   const principal = `User:worker-of-${group}`
   const acl = { principal, resourceType: 'topic', resourceName, operation, permission: 'deny' } as const

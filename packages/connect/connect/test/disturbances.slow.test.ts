@@ -39,7 +39,8 @@ describe('a worker', () => {
     await create(worker, 'stuck', config)
     await cluster.send('stuck', [{ value: 'x' }])
     await expect.poll(() => calls).toBe(1)
-    // A new configuration of any connector counts when no task runs with the old one.
+    // A new configuration takes effect only after all outdated tasks have stopped, so the stuck task could block every
+    // connector.
     expect((await ask(worker, 'PUT', '/connectors/stuck/config', { ...config, more: 'x' })).status).toBe(200)
     await expect.poll(() => stops).toBe(1)
     const file = join(directory, 'beside')

@@ -1,9 +1,9 @@
 import { SeededRandom } from '../../../cluster/runtime/src/random.ts'
 
-/** Returns a whole number from `min` to `max`, both included. */
+/** Returns a random integer from `min` to `max`, inclusive. */
 export type Draw = (min: number, max: number) => number
 
-/** Draws the same numbers for the same seed. */
+/** Creates a deterministic random number generator from a seed. */
 export function drawOf(seed: number): Draw {
   const random = new SeededRandom(`${seed}`)
   return (min, max) => min + random.below(max - min + 1)

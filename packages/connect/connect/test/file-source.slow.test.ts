@@ -59,7 +59,7 @@ const startAt = (position: number): Promise<SourceRun> =>
 it.each(Object.entries(ENCODINGS))(
   'reads %s with every line end, also after a restart within CR LF',
   async (_, encode) => {
-    // In UTF-16, the last line has the bytes of LF and CR.
+    // In UTF-16, the characters of the last line contain the bytes for LF and CR.
     const lines = ['Anna', '', 'Zoë 😀', '上不']
     for (const mark of ['', '\uFEFF'])
       for (const end of ['\n', '\r\n', '\r']) {

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import type { Properties } from '../src/connector.ts'
 
-/** What golden/Golden.java has printed. A JSON text in it is exactly what Kafka Connect has written. */
+/** The output of golden/Golden.java. Its JSON texts are exactly what Kafka Connect wrote. */
 export interface Golden {
   readonly values: readonly {
     readonly name: string
@@ -31,7 +31,7 @@ export interface TransformCase {
   readonly error?: string | null
 }
 
-/** Keys, values and headers are envelopes of JsonConverter. */
+/** A record whose key, value and headers are in JsonConverter's schema-and-payload format. */
 export interface GoldenRecord {
   readonly topic?: string
   readonly partition?: number | null

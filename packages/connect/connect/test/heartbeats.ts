@@ -1,8 +1,8 @@
 import type { Worker } from '../src/worker/worker.ts'
 
 /**
- * Lets a worker learn of a rebalance within 100 ms instead of 3 s. No setting does that: the interval follows from the session timeout, which has to stay long
- * on a busy machine.
+ * Shortens a worker's heartbeat interval from 3 s to 100 ms, so that it notices rebalances sooner. No setting can do
+ * this: the interval is derived from the session timeout, which must stay long on a busy machine.
  */
 export function quickenHeartbeats(worker: Worker): Worker {
   const member = worker.assignments['group']['member']

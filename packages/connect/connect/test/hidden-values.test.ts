@@ -44,7 +44,7 @@ it('leaves out secrets in every form that errors have them in', () => {
   )
   secrets.add('org.example.PlainLoginModule required username="worker" password="turbot";')
   expect(secrets.redact('Missing required turbot of worker')).toBe('Missing required [hidden] of worker')
-  // Such as tasks.max=${env:TASKS}.
+  // A small number, as from tasks.max=${env:TASKS}, is not treated as a secret.
   secrets.add('2')
   expect(secrets.redact('waiting 2 s')).toBe('waiting 2 s')
   const error = new Error('at Sword+Fish', { cause: new Error('Sword+Fish') })
@@ -75,7 +75,7 @@ it('shows a copy of a frozen error', () => {
   const shown = secrets.redactError(error) as TypeError
   expect(shown).toBeInstanceOf(TypeError)
   expect([shown.name, shown.message, shown.cause]).toEqual(['TypeError', 'at [hidden]', cause])
-  // As logs write it.
+  // Check the enumerable properties, which are what a logger writes.
   expect(Object.entries(shown)).toEqual([['code', 'EREFUSED']])
   expect(shown.stack).not.toContain('swordfish')
 })

@@ -1,4 +1,4 @@
-// Workers that are killed at any moment: nothing is lost, and with transactions nothing is written twice.
+// Kills workers at arbitrary moments. No record may be lost, and with transactions none may be duplicated.
 import type { ChildProcess } from 'node:child_process'
 import { appendFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -60,7 +60,8 @@ it.concurrent('writes each line once and in order while workers are killed', asy
       await sleep(40 * kill)
     }
     await worker.kill()
-    // The group would wait for the session timeout. The member is refused if its session has just expired by itself.
+    // Remove the dead member instead of waiting for its session timeout. This fails harmlessly if the session has just
+    // expired.
     await cluster.client.admin.groups.removeMembers('exact').catch(() => undefined)
     worker = await startProcess(properties)
   }

@@ -1,6 +1,6 @@
 import type { Logger } from '../src/index.ts'
 
-/** A log that keeps nothing. With CONNECT_LOG=1 it goes to standard error. */
+/** A logger that discards everything, or writes to standard error with CONNECT_LOG=1. */
 export const LOG: Logger = process.env['CONNECT_LOG'] === undefined ? silent() : printed({})
 
 function silent(): Logger {

@@ -1,4 +1,5 @@
-// People write a year, or the largest number of Java, for "never". A timer of Node ends at once then.
+// Users configure a year, or Java's maximum value, to mean "never". A Node timer with such a delay would fire
+// immediately.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type TestCluster, text } from '@millrace/testing'
 import { afterAll, beforeAll, expect, it } from 'vitest'

@@ -1,4 +1,5 @@
-// What a worker had begun when it lost its tasks or the lead. Here only the wall clock jumps: `process-pause.slow.test.ts` stops whole processes.
+// Tests work in progress when a worker loses its tasks or its leadership. Pauses are simulated by advancing the wall
+// clock. `process-pause.slow.test.ts` pauses real processes.
 import { setImmediate as turn, setTimeout as sleep } from 'node:timers/promises'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import type { SinkClosing, SinkContext, SourceConnector } from '../src/connector.ts'
@@ -10,14 +11,14 @@ import { WorkerDenials } from '../src/denials.ts'
 import { LOG } from './logs.ts'
 import { ask, create, startCluster, startTestWorker } from './workers.ts'
 
-/** For longer than the session of a worker. */
+/** Advances the clock by more than a worker's session timeout. */
 function simulatePause(): void {
   const now = Date.now.bind(Date)
   const clock = vi.spyOn(Date, 'now').mockImplementation(() => now() + 120_000)
   onTestFinished(() => clock.mockRestore())
 }
 
-/** Its tasks write what the test puts into the list. */
+/** A source that emits the items that the test adds to the list. */
 function listSource(items: SourceItem[] = []): SourceConnector {
   const poll = async (): Promise<SourceItem[]> => sleep(10).then(() => items.splice(0))
   return { kind: 'source', name: 'list', version: '1', config: {}, createTask: () => ({ poll }) }
@@ -51,7 +52,7 @@ it('a source that has lost its task does not write the offsets that it could not
   items.push({ topic: 'values', value: NOTHING, sourcePartition: {}, sourceOffset: { id: 1 } })
   await expect.poll(() => writes.mock.calls.length).toBeGreaterThan(0)
   simulatePause()
-  // So that the task asks for its lease before a heartbeat is answered.
+  // Restart the task, so that it checks its lease before the next heartbeat response arrives.
   lost?.restart()
   await expect.poll(() => worker.assignments.runner('list', 0) === lost).toBe(false)
   await cluster.start(3)
@@ -131,7 +132,7 @@ it.each(['STARTED', 'STOPPED'])(
         get: () => stored,
         putTasks: async (_: string, tasks: object) => void (lead.isLost && late.push(tasks)),
         putFencing: async () => undefined,
-        // The answer to the second one comes after a process pause.
+        // The second read returns only after a simulated process pause.
         topic: { readToEnd: async () => (target === 'STOPPED' && ++lead.reads === 2 ? lose() : undefined) },
       },
       statuses: { connector: () => null, putConnector: async () => undefined },

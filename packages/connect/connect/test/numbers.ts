@@ -1,13 +1,13 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { SourceConnector, SourceContext } from '../src/connector.ts'
 
-/** A source that writes the numbers from 1 on, one with each `poll`, and resumes after its last offset. */
+/** A source that emits the numbers 1, 2, 3 and so on, one per `poll`, and resumes after its last offset. */
 export class Numbers {
-  /** The last number that there is. */
+  /** The highest number that the source may emit. */
   available = 0
   /** How long a task waits before each number. */
   pauseMs = 0
-  /** Transactions of the source have so many numbers. */
+  /** How many numbers make up one source transaction. */
   transaction = 1
   /** The last number that a task has returned. */
   polled = 0

@@ -16,13 +16,13 @@ afterAll(async () => {
   await cluster.close()
 })
 
-/** With as many digits as microseconds since 1970, and with more than a number of JavaScript has. */
+/** The test uses large numbers: one as long as a microsecond timestamp, and one beyond JavaScript's safe range. */
 const PARTITION = { server: 'shop', since: 1_766_563_200_000_000 }
 const OFFSET = { ts_usec: 1_766_563_200_000_001, id: 9_007_199_254_740_993n, text: 'ä', done: false, none: null }
 
 const found: (SourceMap | null)[] = []
 
-/** Writes one record, and remembers where it would continue. */
+/** A source that writes one record, and records the offset that it would resume from. */
 const places: SourceConnector = {
   kind: 'source',
   name: 'places',

@@ -5,7 +5,10 @@ import type { SinkConnector } from '../src/connector.ts'
 import { VISIT_INTERVAL_MS } from '../src/worker/paused-sink.ts'
 import { ask, create, startCluster, startTestWorker } from './workers.ts'
 
-/** Returns a list that gets a function for each wait between two visits to the group. Calling it ends the wait. */
+/**
+ * Intercepts a paused sink's waits between joins of its group. Each wait adds a function to the returned list, and
+ * calling it ends the wait.
+ */
 function interceptWaits(intervalMs: number): (() => void)[] {
   const waits: (() => void)[] = []
   const { setTimeout: sleep } = timers

@@ -1,4 +1,5 @@
-// The position of a source moves when its records are safe, and only the task that has the source moves it.
+// Tests that a source's offset advances only after its records are written, and only the task that owns the source
+// advances it.
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
@@ -27,7 +28,7 @@ async function valuesOf(topic: string, count: number, from = cluster): Promise<r
   return (await from.records(topic, { count, value: text, timeoutMs: 60_000 })).map(({ value }) => value)
 }
 
-/** A schema registry that has no time for any request. */
+/** Starts a fake schema registry that is too busy for every request. */
 async function startBusyRegistry() {
   const registry = {
     url: '',
@@ -62,7 +63,7 @@ it.each([
     const numbers = { transforms: 'number', 'transforms.number.type': 'Cast$Value', 'transforms.number.spec': 'int32' }
     await ask(worker, 'POST', '/connectors', { name: 'read', config: { ...config, ...numbers } })
     await expect.poll(() => statesOf(worker, 'read')).toEqual(['RUNNING', 'FAILED'])
-    // The user sees the error, and takes the transformation away.
+    // The user sees the error, and removes the transformation.
     await ask(worker, 'PUT', '/connectors/read/config', config)
     await expect.poll(() => statesOf(worker, 'read')).toEqual(['RUNNING', 'RUNNING'])
     expect(await valuesOf(topic, 4)).toEqual(['1', '2', 'three', '4'])
@@ -88,7 +89,7 @@ it.each(['enabled', 'disabled'])(
     await expect.poll(() => registry.requests).toBeGreaterThan(0)
     await ask(worker, 'PUT', '/connectors/read/pause')
     await expect.poll(() => statesOf(worker, 'read')).toEqual(['PAUSED', 'PAUSED'])
-    // The user does without the registry.
+    // The user reconfigures the connector to work without the registry.
     await ask(worker, 'PUT', '/connectors/read/config', config)
     await ask(worker, 'PUT', '/connectors/read/resume')
     expect(await valuesOf(topic, 2)).toEqual(['one', 'two'])

@@ -1,4 +1,4 @@
-// A worker that was paused, for example in a suspended machine, while the group has given its tasks to others.
+// Tests a worker process that is paused, as on a suspended machine, while the group reassigns its tasks.
 import type { ChildProcess } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { createServer, type Server } from 'node:http'
@@ -43,7 +43,7 @@ afterAll(() => {
   rmSync(directory, { recursive: true })
 })
 
-/** The tests run at the same time, because each waits for the session of this worker to end. */
+/** Starts the worker to pause. Each test waits for this worker's session to expire, so the tests run concurrently. */
 function startProcess(cluster: TestCluster, properties: Readonly<Record<string, string>> = {}): Promise<WorkerProcess> {
   return startWorkerProcess(cluster, { ...properties, 'session.timeout.ms': '10000' }, (child) => children.push(child))
 }
@@ -87,7 +87,7 @@ it.concurrent('writes no older records after those of the next task', async ({ e
   const writers = async (): Promise<readonly number[]> =>
     (await cluster.records('counted', { key: asText })).map(({ key }) => Number(key))
   await expect.poll(async () => (await writers()).length).toBeGreaterThan(100)
-  // Records are always on their way.
+  // Slow down the broker, so that records are always in flight.
   cluster.slow(1, { diskMs: 300 })
   await cluster.records('counted', { count: (await writers()).length + 400, timeoutMs: 200_000 })
   frozen.child.kill('SIGUSR2')
@@ -104,7 +104,7 @@ it.concurrent('writes no older records after those of the next task', async ({ e
   expect(new Set(all)).toEqual(new Set([frozen.child.pid, process.pid]))
   expect(all.lastIndexOf(frozen.child.pid ?? 0)).toBeLessThan(all.indexOf(process.pid))
   const values = (await cluster.records('counted', { value: asText })).map(({ value }) => Number(value))
-  // Only the next task began again, at the last offset.
+  // The sequence may go backwards only once, when the new task resumes from the last committed offset.
   const returns = values.filter((value, at) => value <= (values[at - 1] ?? 0))
   expect(returns.length).toBeLessThanOrEqual(1)
 })
@@ -125,14 +125,14 @@ it.concurrent('shows who runs a task after its former worker was paused for a wh
   frozen.child.kill('SIGSTOP')
   await expect.poll(workers).toEqual([host, host])
   frozen.child.kill('SIGCONT')
-  // It notices that others have its tasks, ends its own, and joins the group again.
+  // The resumed worker notices that its tasks were reassigned, stops them, and rejoins the group.
   await expect
     .poll(() => second.assignments.generation)
     .toBeGreaterThan(second.statuses.task('write', 0)?.generation ?? 0)
   await expect.poll(async () => (await fetch(`${frozen.url}/metrics`)).text()).toContain('millrace_connect_tasks 0')
   await second.statuses.topic.readToEnd()
   expect(workers()).toEqual([host, host])
-  // Not even for a moment, which the topic would show.
+  // The status topic shows that the old worker never overwrote the status, not even briefly.
   const records = await cluster.records('connect-status', { key: asText, value: asText })
   const own = records
     .filter(({ key }) => key === 'status-task-write-0')

@@ -1,4 +1,4 @@
-// The property of every sink: what it stores depends neither on the boundaries of batches nor on restarts.
+// Helpers to test that what a sink stores does not depend on batch boundaries or restarts.
 import { assert, inject } from 'vitest'
 import type { RecordToPut, SinkRun } from '../src/harness/run-sink.ts'
 import type { SinkOffset } from '../src/record.ts'
@@ -29,7 +29,7 @@ export async function putInRandomBatches(
         (one) => one.topic !== topic || one.partition !== partition || one.offset >= offset,
       )
   }
-  // A task that stops in order may also leave records to the next one.
+  // Loop until everything is committed, because even a task that stops cleanly may leave records to its successor.
   for (let crashes = draw(0, 3); uncommitted.length > 0; crashes--) {
     assert(crashes >= -records.length, 'the sink commits no further offsets')
     await using run = await start()

@@ -1,4 +1,4 @@
-// A topic that was deleted and created again has nothing but its name in common with the one before.
+// Tests that a deleted and recreated topic is treated as a new topic, despite its name.
 import type { TestCluster } from '@millrace/testing'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import type { SinkConnector } from '../src/connector.ts'
@@ -13,7 +13,7 @@ afterAll(async () => {
   await cluster.close()
 })
 
-/** Stores records at once, or keeps them until `flush`. Notes what was called. */
+/** A sink that stores records either immediately or on `flush`, and records its method calls. */
 function sink(stored: unknown[], calls: string[], storesLater: boolean): SinkConnector {
   const createTask: SinkConnector['createTask'] = () => {
     const kept = new Map<TopicPartition, SinkRecord[]>()

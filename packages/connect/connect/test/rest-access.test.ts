@@ -12,7 +12,7 @@ const URL = `jdbc:postgresql://ada:${PASSWORD}@db/shop`
 
 let cluster: TestCluster
 let worker: Worker
-/** The settings that the tasks have got. */
+/** The settings that the tasks have received. */
 const seen: object[] = []
 
 const login: SinkConnector = {
@@ -49,7 +49,7 @@ afterAll(async () => {
   await cluster.close()
 })
 
-/** The status of the answer to a request with these headers. */
+/** Sends a request with these headers, and returns the response status. */
 function statusWith(headers: Readonly<Record<string, string>>, path = '/connectors'): Promise<number | undefined> {
   return new Promise((resolve, reject) => {
     request(worker.url + path, { headers }, (answer) => {
@@ -66,7 +66,7 @@ it('answers programs that know it, and no pages of strangers', async () => {
   expect(await statusWith({ host: 'connect.example.com' })).toBe(200)
   expect(await statusWith({ host: 'evil.example.com' })).toBe(403)
   expect(await statusWith({ origin: 'http://evil.example.com' })).toBe(403)
-  // Load balancers ask by the name that their users know.
+  // Health checks accept any host, because load balancers send their own public hostname.
   expect(await statusWith({ host: 'lb.example.com' }, '/health')).toBe(200)
 })
 

@@ -14,7 +14,7 @@ let workers: readonly Worker[] = []
 let divisions = 0
 const wishes = new Map<string, () => void>()
 
-/** Asks for new tasks when the test says so. */
+/** A source that requests a task reconfiguration when the test tells it to. */
 const dividing: SourceConnector = {
   kind: 'source',
   name: 'dividing',

@@ -1,4 +1,4 @@
-// Repeats the requests that golden/worker.ts has sent to Kafka Connect, and compares the answers.
+// Replays the requests that golden/worker.ts sent to Kafka Connect, and compares the responses.
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -27,7 +27,7 @@ const recorded = readFileSync(new URL('golden/worker.json', import.meta.url), 'u
 const directory = mkdtempSync(join(tmpdir(), 'connect-rest-'))
 const { answers, topics } = JSON.parse(recorded.replaceAll('/folder', directory)) as Recorded
 
-/** Requests with another answer, by what Kafka Connect answers. */
+/** The requests whose responses differ, each with the reason. "It" refers to Kafka Connect. */
 const DIFFERENT: Readonly<Record<string, string>> = {
   'GET /connectors/none/tasks-config': 'It no longer has this request.',
   'GET /connectors/source/tasks-config': 'It no longer has this request.',
@@ -35,13 +35,13 @@ const DIFFERENT: Readonly<Record<string, string>> = {
   'GET /connector-plugins/Cast$Value/config': 'It does not know the class by its short name.',
   'GET /connector-plugins/JsonConverter/config': 'It has an internal setting, too.',
 }
-/** Its parser's errors for invalid requests are 500. */
+/** Whether a request was malformed. Kafka Connect responds to those with a 500. */
 const isInvalid = ({ status, answer }: Call): boolean =>
   status === 500 &&
   /Unexpected character|Cannot invoke|Cannot construct|Unrecognized|BadRequest|Partition objects|'position' key/.test(
     JSON.stringify(answer),
   )
-/** Texts that differ between the two programs. */
+/** The paths whose response texts differ between Millrace and Kafka Connect. */
 const OWN = /^\/(?:$|connector-plugins(\?|$)|admin\/loggers(?:$|\/root$|\/org\.apache\.kafka\.connect$))/
 
 let cluster: TestCluster
@@ -50,7 +50,8 @@ beforeAll(async () => {
   cluster = await startCluster({ nodes: 1, topics: { lines: {} } })
   writeFileSync(join(directory, 'in.txt'), 'one\ntwo\nthree\n')
   const json = { 'key.converter': 'JsonConverter', 'value.converter': 'JsonConverter' }
-  // Resetting the offsets of a sink deletes its group, which the ACLs of a worker do not allow.
+  // Use the test cluster's own credentials. Resetting a sink's offsets deletes its group, which a worker's ACLs do not
+  // allow.
   worker = await startTestWorker(cluster, { properties: { ...cluster.clientProperties, ...json } })
 })
 afterAll(async () => {
@@ -76,16 +77,16 @@ async function send({
 }
 
 const OWN_FIELDS = ['worker_id', 'version', 'trace', 'detail', 'last_modified']
-/** Kafka Connect commits the start of a partition without records, too. */
+/** Whether an entry is offset 0, which Kafka Connect commits even for a partition without records. */
 const isStart = (value: unknown): boolean =>
   (value as { offset?: { kafka_offset?: number } } | null)?.offset?.kafka_offset === 0
 
-/** Leaves out what names the program, the machine or the moment. */
+/** Strips the fields that depend on the implementation, the machine or the time. */
 function comparable(answer: unknown): unknown {
   const text = JSON.stringify(answer, (key, value: unknown) => {
     if (OWN_FIELDS.includes(key)) return undefined
     if (!Array.isArray(value)) return value
-    // Names have no order there.
+    // Sort lists of names, because Kafka Connect returns them in no particular order.
     return value.every((one) => typeof one === 'string') ? value.toSorted() : value.filter((one) => !isStart(one))
   })
   return JSON.parse(text) as unknown
@@ -108,13 +109,13 @@ interface Validated {
   }[]
 }
 
-/** What consoles need to know about each key, without those of converters and versions. */
+/** Extracts the parts of each key definition that consoles use, skipping converter and plugin version keys. */
 function definitions(all: readonly Definition[]): object {
   const shared = all.filter(({ name }) => !/plugin\.version$|^(key|value|header)\.converter/.test(name))
   return Object.fromEntries(
     shared.map(({ name, type, required, default_value: given, importance, group }) => [
       name,
-      // A worker has no standard input to read.
+      // `file` is required only in Millrace, whose workers cannot fall back to standard input.
       { type, given, importance, group, ...(name !== 'file' && { required }) },
     ]),
   )
@@ -131,14 +132,14 @@ function validated({ error_count: count, configs }: Validated): object {
   }
 }
 
-/** Java and JavaScript describe an invalid expression in other words. */
+/** Normalizes errors about invalid regular expressions, which Java and JavaScript word differently. */
 function withoutRegex(error: string): string {
   return error.replace(/^.*regular expression.*$|^.*Invalid regex[^]*$/, 'invalid regular expression')
 }
 
 type Shown = { readonly status: number; readonly answer?: unknown }
 
-/** What is compared of an answer. Kafka Connect calls invalid requests errors of its own. */
+/** Returns the comparable part of a response. Kafka Connect's 500 for a malformed request counts as a 400. */
 function shown(call: Call, { status, answer }: Pick<Call, 'status' | 'answer'>): Shown {
   if (isInvalid(call)) return { status: status === 500 ? 400 : status }
   if (OWN.test(call.path) || DIFFERENT[`${call.method} ${call.path}`] !== undefined) return { status: 0 }
@@ -148,7 +149,7 @@ function shown(call: Call, { status, answer }: Pick<Call, 'status' | 'answer'>):
   return { status, answer: comparable(answer) }
 }
 
-/** Asks until the answer is the expected one, because states follow a request after a moment. */
+/** Repeats a request until the response is as expected, because state changes take effect asynchronously. */
 async function settled(call: Call, expected: Shown): Promise<Shown> {
   for (let left = 150; ; left--) {
     const answer = shown(call, await send(call))
@@ -194,7 +195,7 @@ it('joins lists in the settings of a connector with commas, and refuses those th
   expect(await ask(worker, 'PUT', '/connectors/lists/config', config)).toMatchObject({ status: 200, ...joined })
   const changed = await ask(worker, 'PATCH', '/connectors/lists/config', { topics: ['orders', 7] })
   expect(changed).toMatchObject({ status: 200, body: { config: { topics: 'orders,7' } } })
-  // Connectors of users may read such a setting as JSON.
+  // A list with objects stays JSON, which a custom connector may parse.
   const parts = await ask(worker, 'PATCH', '/connectors/lists/config', { parts: [{ from: 'a', to: 'b' }, 'c'] })
   expect(parts).toMatchObject({ status: 200, body: { config: { parts: '[{"from":"a","to":"b"},"c"]' } } })
   const refusal = { status: 400, body: { message: expect.stringContaining('Use a comma-separated string') as string } }
@@ -247,7 +248,8 @@ it('writes the records of Kafka Connect into the topics', async () => {
     const own: Record<string, unknown> = {}
     for await (const { key, value } of cluster.client.consumer({ assign: [{ topic }], until: 'end' }))
       own[textOf(key) ?? ''] = jsonOf(textOf(value))
-    // Millrace needs no key for requests between workers, and deletes the tasks of a deleted connector.
+    // Ignore known differences: Millrace needs no session key, and deletes the task configurations of a deleted
+    // connector.
     const shared = (topics[topic] ?? []).filter(({ key }) => !/^session-key$|^(?:task|commit)-failing/.test(key ?? ''))
     const expected = Object.fromEntries(shared.map(({ key, value }) => [key ?? '', jsonOf(value)]))
     expect(own).toMatchObject(expected)

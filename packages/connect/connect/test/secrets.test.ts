@@ -23,7 +23,7 @@ const directory = mkdtempSync(join(tmpdir(), 'connect-secrets-'))
 const file = join(directory, 'secrets.properties')
 const seen: string[] = []
 
-/** Notes the password that it gets. */
+/** A sink that records the password that it receives. */
 const login: SinkConnector<{ readonly password: { readonly type: 'PASSWORD'; readonly doc: string } }> = {
   kind: 'sink',
   name: 'login',

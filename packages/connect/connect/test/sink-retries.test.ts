@@ -3,7 +3,7 @@ import { expect, it } from 'vitest'
 import type { SinkConnector, SinkTask } from '../src/connector.ts'
 import { runSink } from '../src/harness/run-sink.ts'
 
-/** Has memory for one record until its offset is committed. */
+/** A task that can buffer only one record until its offset is committed. */
 class SmallTask implements SinkTask<object> {
   private next = 0
   private committedUpTo = 0

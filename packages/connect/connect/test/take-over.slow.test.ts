@@ -1,4 +1,4 @@
-// Starts on the topics that a cluster of Kafka Connect has left behind.
+// Tests a worker that starts on the internal topics left by a Kafka Connect cluster.
 import { appendFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -28,7 +28,7 @@ it('continues the connectors of Kafka Connect from their offsets', async () => {
   for (const topic of ['connect-configs', 'connect-offsets', 'connect-status'])
     await producer.sendAll((topics[topic] ?? []).map((record) => ({ topic, ...record })))
 
-  // The three lines that the old worker has read.
+  // The old worker has already read these three lines.
   writeFileSync(join(directory, 'in.txt'), 'one\ntwo\nthree\n')
   await using worker = await startTestWorker(cluster)
   expect((await ask(worker, 'GET', '/connectors')).body).toEqual(['bad/name', 'sink', 'source'])

@@ -18,7 +18,7 @@ beforeAll(async () => {
 })
 afterAll(() => cluster?.close())
 
-/** How a record differs from a valid one. Null: the task cannot read its input. */
+/** Overrides for a valid record, or null for input that the task cannot read. */
 type Input = Partial<SourceRecord> | null
 
 const VALID: Input = {}

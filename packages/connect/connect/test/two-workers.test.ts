@@ -9,7 +9,7 @@ import { ask, startCluster, startTestWorker, statesOf } from './workers.ts'
 let cluster: TestCluster
 let leader: Worker
 let other: Worker
-/** How often each task was started. */
+/** How many times each task was started. */
 const starts = new Map<number, number>()
 
 const counting: SinkConnector = {

@@ -71,7 +71,7 @@ describe('a worker', () => {
     await using worker = await startTestWorker(cluster, { properties: { 'group.id': 'growing' } })
     const { admin } = cluster.client
     for (const topic of ['growing-offsets', 'growing-status']) await admin.createPartitions(topic, 20)
-    // Some of these are in the new partitions.
+    // Create enough connectors that some of their records land in the new partitions.
     for (let at = 0; at < 10; at++)
       await create(worker, `read-${at}`, { 'connector.class': 'file-source', file: from, topic: 'growing' })
     await expect
@@ -186,7 +186,7 @@ describe('a worker', () => {
     let budget: Worker['budget'] | null = null
     const record = (id: number): SourceRecord => ({
       topic: 'e-large',
-      // It is read when the record is converted.
+      // This getter runs when the record is converted, and samples the memory in use.
       get value() {
         used.push(budget?.usedBytes ?? 0)
         return { schema: null, value: 'x'.repeat(10_000) }
@@ -215,7 +215,7 @@ describe('a worker', () => {
   })
 })
 
-/** Returns all records at once, and nothing after them. */
+/** A source that returns all its records in the first poll. */
 function sourceOf(name: string, records: readonly SourceRecord[]): SourceConnector {
   const createTask = (): SourceTask<object> => {
     const left = [records]

@@ -13,7 +13,10 @@ export interface TestWorkerOptions {
   readonly properties?: Readonly<Record<string, string>>
 }
 
-/** A test cluster whose internal topics have few partitions: fifty of each would take half of the processor time of a test. */
+/**
+ * Starts a test cluster whose internal topics have few partitions. The default of 50 each would take half of a test's
+ * CPU time.
+ */
 export function startCluster(options: TestClusterOptions = {}): Promise<TestCluster> {
   const few = { 'offsets.topic.num.partitions': '3', 'transaction.state.log.num.partitions': '3' }
   return createTestCluster({ ...options, properties: { ...few, ...options.properties } })
@@ -40,7 +43,7 @@ export function workerProperties(
     ...(Object.fromEntries(storage) as object),
     'offset.storage.partitions': '3',
     'status.storage.partitions': '2',
-    // Other tests may take the processor for long.
+    // Use a long session timeout, because other tests may starve the worker of CPU.
     'session.timeout.ms': '60000',
     'offset.flush.interval.ms': '100',
     'key.converter': 'org.apache.kafka.connect.storage.StringConverter',
@@ -52,7 +55,10 @@ export function workerProperties(
 /** A test cluster, or only addresses, such as those of a proxy. */
 type Target = Pick<TestCluster, 'bootstrap'> & Partial<Pick<TestCluster, 'addApplication'>>
 
-/** The settings of a worker. On a secured cluster it runs with its row of ACLs, unless the test gives it a user. */
+/**
+ * Returns a worker's settings. On a secured cluster, the worker gets its standard ACLs, unless the test specifies a
+ * user.
+ */
 export async function propertiesFor(
   cluster: Target,
   more: Readonly<Record<string, string>> = {},
@@ -82,17 +88,20 @@ export async function startTestWorker(
   })
 }
 
-/** A worker in a process of its own, which the test can stop, continue and kill. */
+/** A worker in a separate process, which the test can pause, resume and kill. */
 export interface WorkerProcess {
   readonly url: string
   readonly child: ChildProcess
-  /** Resolves when it is gone. */
+  /** Kills the process, and waits for it to exit. */
   kill(): Promise<void>
 }
 
 const PROGRAM = fileURLToPath(new URL('programs/worker.ts', import.meta.url))
 
-/** Resolves when the worker is ready. `started` gets its process before that, so that the test can end it in any case. */
+/**
+ * Starts a worker process, and resolves when it is ready. `started` receives the process right away, so that the test
+ * can always clean it up.
+ */
 export async function startWorkerProcess(
   cluster: Target,
   properties: Readonly<Record<string, string>>,
@@ -115,7 +124,7 @@ export interface Answer {
   readonly body: unknown
 }
 
-/** Asks the REST API of a worker. */
+/** Sends a request to a worker's REST API. */
 export async function ask({ url }: Pick<Worker, 'url'>, method: string, path: string, body?: unknown): Promise<Answer> {
   const init = body === undefined ? {} : { body: JSON.stringify(body), headers: { 'content-type': 'application/json' } }
   const answer = await fetch(url + path, { method, ...init })

@@ -17,7 +17,7 @@ import { zeroValue } from '../rows.ts'
 import type { TableEvents } from '../table-events.ts'
 import type { Change, Row, Table } from '../types.ts'
 
-/** The database's part of a verification. */
+/** The database-specific operations needed to verify topics against their source tables. */
 export interface VerifiedDatabase {
   readonly chunks: ChunkSource
   readonly signal: AbortSignal
@@ -31,7 +31,7 @@ const FIRST_ROWS = 64
 const MAX_ROWS = 2_048
 const LOCKED_MS = 1_000
 const LOCKED_ATTEMPTS = 60
-/** Debezium's manual gives the signaling table's `data` column 2,048 characters. */
+/** The maximum length of a signal's data. Debezium's manual defines the `data` column with 2,048 characters. */
 const SIGNAL_LENGTH = 2_000
 const NO_KEY = 'it has no primary key'
 const NO_POSITION = { sourcePartition: {}, sourceOffset: {}, previousOffset: {} } as const
@@ -68,7 +68,8 @@ class VerifiedTable implements OpenSourceTable {
   static async open(name: string, database: VerifiedDatabase): Promise<VerifiedTable> {
     const described = await whenUnlocked(database, (chunks) => chunks.describe(name))
     const table = new VerifiedTable(name, database, described)
-    // Its records may still have a key, and be in another table's topic.
+    // A table without a primary key cannot be read in chunks. It is not rejected here, because its records may still
+    // have a key and share another table's topic.
     if (described.table.key.length === 0) return table
     const first = await table.chunk({ after: null, until: null, size: 1 })
     table.row = first?.rows[0]?.row ?? table.row
@@ -93,7 +94,8 @@ class VerifiedTable implements OpenSourceTable {
     while (chunk !== null) {
       const { events, rows, until, isLast } = chunk
       yield rows.map(({ key, row }) => ({ record: this.toRecord(events, row), place: JSON.stringify(key) }))
-      // Fewer large rows fit in a chunk, and the excess would be transferred for nothing.
+      // Limit the request based on the last chunk: if rows are large, those that do not fit would be transferred for
+      // nothing.
       const size = Math.min(MAX_ROWS, 2 * rows.length)
       chunk = isLast ? null : await this.chunk({ after: rows.at(-1)?.key ?? null, until, size })
     }
@@ -132,7 +134,7 @@ class VerifiedTable implements OpenSourceTable {
     return (key?.schema?.fields ?? []).map(({ name }) => (key?.value as Row | undefined)?.[name])
   }
 
-  /** The timestamps are 0, because JSON with long numbers is slow to parse. */
+  /** Converts a row to a snapshot record. Its timestamps are 0, because long numbers make JSON slow to parse. */
   private toRecord(events: TableEvents, after: Row): SourceRecord {
     const change: Change = { operation: 'r', before: null, after, source: this.source, ...NO_POSITION }
     const [record] = events.records(change)
@@ -144,7 +146,7 @@ class VerifiedTable implements OpenSourceTable {
   private async chunk(range: Omit<ChunkRequest, 'table'>): Promise<Chunk | null> {
     const table = { name: this.name, filter: null, surrogateKey: null, signal: null }
     const chunk = await whenUnlocked(this.database, (chunks) => chunks.readChunk({ table, ...range }))
-    // An omitted row would look deleted.
+    // Fail on conversion errors, because a skipped row would look deleted.
     if (chunk?.errors?.length) throw chunk.errors[0]
     return chunk
   }
@@ -155,7 +157,7 @@ class VerifiedTable implements OpenSourceTable {
     return id
   }
 
-  /** Halves the list until its signals are short enough. */
+  /** Sends the items as signals, halving the list until each signal is short enough. */
   private async sendInBatches<Item>(
     type: string,
     items: readonly Item[],

@@ -9,7 +9,7 @@ export interface Address {
   readonly port: number
   readonly user: string
   readonly password: string
-  /** The name of the database, or the file of SQLite. */
+  /** The database name, or the file path for SQLite. */
   readonly database: string
   readonly tls: Tls | null
   /** The other parameters of the URL. */
@@ -17,11 +17,11 @@ export interface Address {
 }
 
 export interface Tls {
-  /** Servers without TLS are accepted. */
+  /** Whether to fall back to plaintext if the server does not support TLS. */
   readonly isOptional: boolean
   readonly rejectUnauthorized: boolean
   readonly ca?: string
-  /** False: any certificate that the CA has signed is accepted. */
+  /** Whether to verify the host name. If false, any certificate signed by the CA is accepted. */
   readonly checksHost: boolean
 }
 
@@ -39,10 +39,13 @@ export interface Credentials {
   readonly password?: string | null
 }
 
-/** A password with a slash or a question mark, which would end the host of a URL. Digits before one of these are a port, not a password. */
+/**
+ * Matches a password that contains `/` or `?`, which a URL parser would take as the end of the host. If only digits
+ * precede that character, they are a port, not a password.
+ */
 const PASSWORD = /(?<=^\/\/[^/?@:[]*:)(?!\d*(?:[/?]|$))[^@/?]*[/?][^@]*(?=@)/
 
-/** What JDBC drivers accept before the hosts for load balancing and failover. */
+/** Matches the load balancing and failover modes that JDBC drivers accept before the host list. */
 const SHARED = /^(?:loadbalance|replication|failover|sequential|aurora|load-balance-read):(?=\/\/)/i
 
 /** Reads a JDBC URL, such as `jdbc:postgresql://localhost/shop?user=ada`, or the same without `jdbc:`. Throws an error that describes the problem. */
@@ -56,7 +59,7 @@ export function parseConnectionUrl(given: string, credentials: Credentials = {})
     throw new Error(
       `It must begin with jdbc:postgresql:, jdbc:mysql:, jdbc:mariadb: or jdbc:sqlite:, but it is "${withoutPasswords(given)}".`,
     )
-  // JDBC has no fragments: a # belongs to a password or a name.
+  // JDBC URLs have no fragment, so a # is part of a password or a name.
   const rest = whole
     .replace(SHARED, '')
     .replaceAll('#', '%23')
@@ -64,7 +67,7 @@ export function parseConnectionUrl(given: string, credentials: Credentials = {})
   // `jdbc:postgresql:shop` is a database on this machine.
   const parsed = parseUrl(rest.startsWith('//') ? `x:${rest}` : `x://localhost/${rest}`, given)
   const parameters = new Map(parsed.searchParams)
-  // Otherwise the error would later look like a connection error.
+  // Validate this parameter now. Later, an invalid value would look like a connection error.
   isTrue(parameters, 'allowPublicKeyRetrieval')
   return {
     product,
@@ -78,7 +81,7 @@ export function parseConnectionUrl(given: string, credentials: Credentials = {})
   }
 }
 
-/** A literal percent sign is not an error. */
+/** Decodes percent escapes, and tolerates a literal percent sign. */
 function percentDecode(text: string): string {
   return text.replaceAll(/(?:%[\da-f]{2})+/gi, (codes) => Buffer.from(codes.replaceAll('%', ''), 'hex').toString())
 }
@@ -101,7 +104,9 @@ function sqliteAddress(file: string): Address {
 
 type TlsMode = 'none' | 'preferred' | 'encrypted' | 'ca' | 'host'
 
-/** PostgreSQL and MariaDB write `verify-full`, MySQL `VERIFY_IDENTITY`. */
+/**
+ * The TLS modes in all spellings. For example, `verify-full` in PostgreSQL and MariaDB is `VERIFY_IDENTITY` in MySQL.
+ */
 const TLS_MODES: Readonly<Record<string, TlsMode | undefined>> = {
   disable: 'none',
   disabled: 'none',
@@ -122,7 +127,8 @@ function parseTls(product: keyof typeof PORTS, parameters: Parameters): Tls | nu
   const mode = parseTlsMode(parameters)
   if (mode === 'none') return null
   const path = findParameter(parameters, 'sslrootcert') ?? findParameter(parameters, 'serverSslCert')
-  // PostgreSQL's own clients interpret these two this way.
+  // As in PostgreSQL's own clients, `sslrootcert=system` implies full verification, and `require` with a root
+  // certificate verifies the CA.
   const isOfSystem = path === 'system'
   const isChecked = mode === 'ca' || (mode === 'encrypted' && product === 'postgresql' && path !== undefined)
   const checksHost = mode === 'host' || isOfSystem
@@ -146,13 +152,13 @@ function parseTlsMode(parameters: Parameters): TlsMode {
   return mode
 }
 
-/** The MySQL and MariaDB drivers treat parameter names as case-insensitive. */
+/** Looks up a URL parameter ignoring case, as the MySQL and MariaDB drivers do. */
 function findParameter(parameters: Parameters, name: string): string | undefined {
   const lowercase = name.toLowerCase()
   return parameters.get(name) ?? [...parameters].find(([one]) => one.toLowerCase() === lowercase)?.[1]
 }
 
-/** How the drivers write booleans. A parameter without a value is true. */
+/** The boolean spellings that JDBC drivers accept. A parameter without a value is true. */
 const TRUTH: Readonly<Record<string, boolean>> = {
   '': true,
   true: true,
@@ -165,7 +171,10 @@ const TRUTH: Readonly<Record<string, boolean>> = {
   0: false,
 }
 
-/** Undefined if it is absent. Throws if it is not a boolean: a guess could send a password in cleartext. */
+/**
+ * Parses a boolean URL parameter, or returns undefined if it is absent. Throws on an invalid value, because a wrong
+ * guess could send a password in cleartext.
+ */
 export function isTrue(parameters: Parameters, name: string): boolean | undefined {
   const text = findParameter(parameters, name)
   if (text === undefined) return undefined

@@ -1,7 +1,10 @@
 import type { Schema } from '@millrace/connect'
 import type { Address } from './connection-url.ts'
 
-/** What a column can hold, in terms that all databases share. `instant` is a timestamp with a time zone, `interval` and `bits` are PostgreSQL's. */
+/**
+ * A database-independent column type. `instant` is a timestamp with a time zone. `interval` and `bits` exist only in
+ * PostgreSQL.
+ */
 export type ColumnKind =
   | 'boolean'
   | 'integer'
@@ -27,49 +30,51 @@ export interface Column {
   readonly isOptional: boolean
   /** An auto-increment column: the database generates the value when an insert omits it. */
   readonly isAutomatic: boolean
-  /** A generated column: the database computes the value, from other columns or from the time, and rejects any other. */
+  /**
+   * A generated column: the database computes the value from other columns or the time, and rejects explicit values.
+   */
   readonly isComputed?: true
-  /** The value can be chosen when a row is inserted, and not be changed later. */
+  /** Whether the value can be set on insert but never updated. */
   readonly isFixed?: true
-  /** As a key, different strings can compare equal, for example with a case-insensitive collation. */
+  /** Whether different strings can compare equal in this column, for example under a case-insensitive collation. */
   readonly isLoose?: true
-  /** Of an interval: it can be infinite. */
+  /** Whether an interval column supports infinite values. */
   readonly hasInfinity?: true
-  /** The bits of an integer or a float, the digits of a decimal, the length of a bit string. */
+  /** The number of bits for an integer, float or bit string, or the number of digits for a decimal. */
   readonly size?: number
-  /** The number of fractional digits, also for the seconds of times. */
+  /** The number of fractional digits of a decimal, or of the seconds in a time. */
   readonly scale?: number
   /** The maximum length of a string, in characters. */
   readonly length?: number
-  /** The declared type is not enforced, as in SQLite. */
+  /** Whether the database does not enforce the declared type, as in SQLite. */
   readonly keepsDigits?: true
-  /** Of an array. */
+  /** The element type of an array column. */
   readonly element?: Column
 }
 
-/** What a column must hold. Integers and floats get 64 bits, and times microsecond precision. */
+/** The type to widen a column to. Integers and floats widen to 64 bits, and times to microsecond precision. */
 export interface WiderType {
   readonly kind: 'integer' | 'decimal' | 'float' | 'text' | 'time' | 'timestamp' | 'instant'
   /** The digits of a decimal before and after the point. */
   readonly whole?: number
   readonly scale?: number
-  /** Of a text. */
+  /** The required length of a text column. */
   readonly length?: number
 }
 
 export interface TableName {
-  /** The schema, or the database in MySQL. Null: the default of the connection. */
+  /** The schema (in MySQL, the database), or null for the connection's default. */
   readonly schema: string | null
   readonly name: string
 }
 
-/** What can be read: a table, or a query of the user. */
+/** A source of rows: a table, or a user-defined query. */
 export type Selection = TableName | { readonly query: string }
 
-/** A value as the database gets it. Dates and times are text, arrays of the database are arrays. */
+/** A value to send to the database. Dates and times are sent as text, and SQL arrays as arrays. */
 export type SqlValue = string | number | bigint | boolean | Uint8Array | null | readonly SqlValue[]
 
-/** A value as the database returns it: bytes, an array, or the text that stands for it. */
+/** A value that the database returns. Everything but bytes and arrays arrives as text. */
 export type ReadValue = string | Uint8Array | null | readonly ReadValue[]
 
 /**
@@ -88,23 +93,23 @@ export type Action = 'insert' | 'upsert' | 'update' | 'add' | 'delete'
 export interface Write {
   readonly action: Action
   readonly table: TableName
-  /** The columns of the key come first. */
+  /** The columns to write, key columns first. */
   readonly columns: readonly Column[]
   readonly keyLength: number
-  /** The values by column. */
+  /** The rows, each with one value per column. */
   readonly rows: readonly (readonly SqlValue[])[]
 }
 
-/** What makes a table sensitive to the order of changes to different rows. */
+/** The constraints that make a table sensitive to the order of changes to different rows. */
 export interface Constraints {
-  /** A change may read or write any other table, as with triggers and views. */
+  /** Whether a change may read or write any other table, as with triggers and views. */
   readonly hasUnknownEffects: boolean
   readonly hasSecondUniqueIndex: boolean
   /** The foreign keys from and to the table. */
   readonly references: readonly Reference[]
 }
 
-/** One column of a foreign key. The names of the tables have no schema, so they may match too many. */
+/** One column of a foreign key. The table names are unqualified, so they may also match tables in other schemas. */
 export interface Reference {
   readonly child: string
   readonly parent: string
@@ -133,12 +138,12 @@ export class SetupError extends Error {
   override readonly name = 'SetupError'
 }
 
-/** A record does not fit its table, and other records may. */
+/** An error caused by one record that does not fit its table. Other records may still succeed. */
 export class RefusedError extends Error {
   override readonly name = 'RefusedError'
 }
 
-/** An open connection. Each database has a file with its own implementation; everything else is the same for all of them. */
+/** An open connection. Each supported database implements this interface, and all other code is shared. */
 export interface Database {
   quote(name: string): string
   /** The statement that begins a transaction. */
@@ -147,18 +152,26 @@ export interface Database {
   execute(sql: string): Promise<void>
   /** The columns of `SELECT *`. Null if there is no such table. */
   describe(selection: Selection): Promise<readonly Column[] | null>
-  /** All columns of a table for writing, including invisible ones. Null if there is no such table. In a transaction they cannot change until it ends. */
+  /**
+   * Returns all columns of a table to write to, including invisible ones, or null if it does not exist. Inside a
+   * transaction, the columns cannot change until the transaction ends.
+   */
   target(table: TableName): Promise<readonly Column[] | null>
   constraints(table: TableName): Promise<Constraints>
-  /** Changes when the table is replaced, and possibly at other times. Null if the database does not provide it. */
+  /**
+   * Returns a token that changes when the table is replaced, and possibly at other times. Null if the database provides
+   * none.
+   */
   identity(table: TableName): Promise<string | null>
-  /** Whether the table has a row with the key, which is the only one of `rows`. */
+  /** Whether the table has a row with the given key. `rows` must contain exactly one key. */
   has(key: Omit<Write, 'action'>): Promise<boolean>
   /** Deletes all rows, as a part of the transaction. */
   empty(table: TableName): Promise<void>
   /** The statement that changes the type of a column and nothing else; null if the database has no such type. */
   widenSql(table: TableName, column: Column, wider: WiderType): Promise<string | null>
-  /** Whether a row violated a foreign key or a unique index, so that it may fit when other rows have changed. */
+  /**
+   * Whether the error is a foreign key or unique index violation. Such a row may succeed after other rows have changed.
+   */
   isRowConflict(error: Error): boolean
   /** All tables of the database that users have created. */
   tables(types: readonly string[]): Promise<readonly TableName[]>
@@ -171,7 +184,7 @@ export interface Database {
   read(read: Read): AsyncIterable<readonly (readonly ReadValue[])[]>
   /** The time of the database in UTC, such as `2024-02-12 10:11:12.123456`. */
   now(): Promise<string>
-  /** The SQL expression for a timestamp column that compares chronologically. */
+  /** Returns an SQL expression that makes a timestamp column compare chronologically. */
   timeExpression(column: Column): string
   /** The type for a new column. */
   typeFor(schema: Schema, isKey: boolean): string
@@ -180,7 +193,7 @@ export interface Database {
   close(): Promise<void>
 }
 
-/** What a file in this directory exports for its database. */
+/** The entry point that each database implementation in this directory exports. */
 export interface Driver {
   open(address: Address): Promise<Database>
   classifyError(error: unknown): ErrorKind
@@ -192,24 +205,26 @@ export function isTable(selection: Selection): selection is TableName {
   return 'name' in selection
 }
 
-/** Drivers put the statement and the rejected row into the error, which would leak them into logs. */
+/** Rethrows a driver error without its statement and rejected row, so that row data does not leak into logs. */
 export function withoutRows(error: unknown): never {
   for (const name of ['sql', 'detail', 'where']) delete (error as Record<string, unknown>)[name]
   throw error
 }
 
-/** The type for a string of bits with a fixed length; null for other values, and for strings that are too long for it. */
+/**
+ * Returns the column type for a fixed-length bit string. Null if the schema is not a bit string or exceeds `max` bits.
+ */
 export function bitsType({ name, parameters }: Schema, max: number): string | null {
   const length = Number(parameters?.['length'])
   return name === 'io.debezium.data.Bits' && length >= 1 && length <= max ? `BIT(${length})` : null
 }
 
-/** The columns of a statement that get a value. */
+/** Returns the columns that a statement may assign, which excludes generated columns. */
 export function writableColumns<Item extends { readonly column: Column }>(items: readonly Item[]): readonly Item[] {
   return items.filter(({ column }) => column.isComputed !== true)
 }
 
-/** Those of them that can be updated in an existing row. */
+/** Returns the columns that can be updated in an existing row. */
 export function updatableColumns<Item extends { readonly column: Column }>(
   items: readonly Item[],
   keyLength: number,
@@ -217,7 +232,9 @@ export function updatableColumns<Item extends { readonly column: Column }>(
   return writableColumns(items.slice(keyLength)).filter(({ column }) => column.isFixed !== true)
 }
 
-/** An upsert matched a row whose key differs, but compares equal in the database. */
+/**
+ * The error for an upsert that matched a row with a different key, because the database compares the two keys as equal.
+ */
 export function sameKeyError(columns: readonly Column[]): RefusedError {
   const names = columns.filter(({ isLoose }) => isLoose).map(({ name }) => name)
   return new RefusedError(
@@ -233,13 +250,16 @@ export async function inTransaction<T>(database: Database, work: () => Promise<T
     await database.execute('COMMIT')
     return result
   } catch (error) {
-    // After some errors, such as a full disk, the database has already rolled back.
+    // ROLLBACK may fail: after some errors, such as a full disk, the database has already rolled back.
     await database.execute('ROLLBACK').catch(() => undefined)
     throw error
   }
 }
 
-/** The failure of a part (the cause) has rolled back the whole transaction, as `RAISE(ROLLBACK)` does in SQLite. */
+/**
+ * Thrown when a failure inside a savepoint rolls back the whole transaction, as `RAISE(ROLLBACK)` does in SQLite.
+ * `cause` is the original failure.
+ */
 export class RolledBackError extends Error {}
 
 /** Runs a part of a transaction in a savepoint, and rolls back only this part if it fails. Throws `RolledBackError` if that is impossible. */
@@ -256,12 +276,10 @@ export async function inSavepoint(database: Database, work: () => Promise<void>)
   }
 }
 
-/** The quoted name of a table. */
 export function tableSql(database: Pick<Database, 'quote'>, { schema, name }: TableName): string {
   return schema === null ? database.quote(name) : `${database.quote(schema)}.${database.quote(name)}`
 }
 
-/** The `FROM` clause. */
 export function fromSql(database: Pick<Database, 'quote'>, selection: Selection): string {
   return isTable(selection) ? tableSql(database, selection) : `(${selection.query}\n) AS ${database.quote('rows')}`
 }

@@ -9,7 +9,10 @@ function schemaSql(schema: string | null): string {
   return schema === null ? 'DATABASE()' : mysql.escape(schema)
 }
 
-/** Selects the tables of the same database whose foreign keys point to a table. MariaDB would open all tables of the server to find those of other databases. */
+/**
+ * Selects the tables whose foreign keys reference a table. It searches only the same database, because MariaDB would
+ * otherwise open every table on the server.
+ */
 export function referencingTablesSql({ schema, name }: TableName): string {
   return `SELECT table_name FROM information_schema.referential_constraints
     WHERE constraint_schema = ${schemaSql(schema)} AND referenced_table_name = ${mysql.escape(name)}`
@@ -36,7 +39,10 @@ export function toConstraints(definition: string, dependencies: readonly (readon
   }
 }
 
-/** InnoDB assigns a new ID to a table or partition that is created, truncated or rebuilt. The view needs the PROCESS privilege; MariaDB names it differently. */
+/**
+ * Selects a table's InnoDB IDs, which change when the table or a partition is created, truncated or rebuilt. The system
+ * view requires the PROCESS privilege, and has a different name in MariaDB.
+ */
 export function tableIdSql({ schema, name }: TableName, isMariadb: boolean): string {
   const path = `CONCAT(${schemaSql(schema)}, '/', ${mysql.escape(name)})`
   return `SELECT table_id FROM information_schema.${isMariadb ? 'innodb_sys_tables' : 'innodb_tables'}
@@ -47,7 +53,10 @@ export function creationSql(table: TableName): string {
   return `SELECT create_time FROM information_schema.tables WHERE ${isNamed('table_schema', 'table_name', table)}`
 }
 
-/** `MODIFY COLUMN` drops attributes that are not restated, so all but the type is taken from the result of `SHOW CREATE TABLE`. */
+/**
+ * Returns a column definition with a wider type. `MODIFY COLUMN` drops attributes that are not restated, so they are
+ * copied from the output of `SHOW CREATE TABLE`.
+ */
 export function widerColumn(definition: string, quotedName: string, wider: WiderType): string | null {
   const line = definition.split('\n').find((one) => one.trimStart().startsWith(`${quotedName} `))
   const [, former, rest] = /^ (\w+)(?:\([\d,]+\))?(.*?),?$/.exec(line?.trimStart().slice(quotedName.length) ?? '') ?? []

@@ -2,13 +2,13 @@ import { DATE, DECIMAL, type Schema, TIME, TIMESTAMP } from '@millrace/connect'
 import type mysql from 'mysql2'
 import { bitsType, type Column, type ColumnKind, type ReadValue } from './database.ts'
 
-/** A row of `SHOW`, by the names of its columns. */
+/** A row returned by a `SHOW` statement, keyed by column name. */
 export type NamedRow = Readonly<Record<string, string | null>>
 
-/** The collations that distinguish all strings. */
+/** The collations under which different strings never compare equal. */
 const EXACT = /^(?:binary|utf8mb4_0900_bin|\w+_nopad_bin)$/
 
-/** An unsigned column holds as much as a signed one with one more bit. */
+/** The bit widths of the integer types below 64 bits. An unsigned column counts as one bit wider. */
 const SMALL_INTEGERS: Readonly<Record<string, number>> = { tinyint: 8, smallint: 16, mediumint: 24, int: 32 }
 
 export function targetColumn(column: Column, { Type: type, Collation: collation, Extra: extra }: NamedRow): Column {
@@ -25,7 +25,7 @@ export function targetColumn(column: Column, { Type: type, Collation: collation,
   }
 }
 
-/** The types of the protocol, by their numbers. */
+/** The column types of the MySQL protocol, by type code. */
 const KINDS: Readonly<Record<number, readonly [type: string, kind: ColumnKind, size?: number]>> = {
   0: ['decimal', 'decimal'],
   1: ['tinyint', 'integer', 8],
@@ -123,14 +123,14 @@ const NAMED_TYPES: Readonly<Record<string, string>> = {
 
 const MAX_BITS = 64
 
-/** The type for a new column. A key column gets the collation that distinguishes all strings. */
+/** Returns the type for a new column. Key columns get a collation under which different strings never compare equal. */
 export function newType(schema: Schema, keyCollation: string | null): string {
   const type =
     schema.type === 'bytes' && schema.name === DECIMAL
       ? decimalType(schema)
       : (bitsType(schema, MAX_BITS) ?? NAMED_TYPES[schema.name ?? ''])
   if (keyCollation !== null && schema.type === 'string' && type === undefined)
-    // Indexes need a length. The usual collations would treat "A" and "a" as the same key.
+    // An indexed column needs a maximum length. The default collations would treat "A" and "a" as the same key.
     return `VARCHAR(255) CHARACTER SET utf8mb4 COLLATE ${keyCollation}`
   if (keyCollation !== null && schema.type === 'bytes' && type === undefined) return 'VARBINARY(255)'
   return type ?? TYPES[schema.type]

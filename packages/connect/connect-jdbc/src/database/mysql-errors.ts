@@ -11,15 +11,25 @@ export function classifyError(error: unknown): ErrorKind {
 export const NO_SUCH_TABLE = 1146
 export const TABLE_ACCESS_DENIED = 1142
 export const OUT_OF_RANGE = 1690
-/** Deadlock, lock wait timeout, and a row or a table that has changed since the transaction began. */
+/**
+ * Errors caused by concurrent transactions: deadlock, lock wait timeout, and a row or table that changed after the
+ * transaction began.
+ */
 const CONFLICTS = new Set([1213, 1205, 1020, 1412])
 /** Duplicate key and foreign key violations. */
 export const ROW_CONFLICTS = new Set([1062, 1216, 1217, 1451, 1452])
-/** Shutdown, too many connections (total or per user), a blocked host, a full disk, out of memory, a cluster node that is not ready, a read-only server after a failover, and killed queries and connections. */
+/**
+ * Errors that mean the server is temporarily unavailable: shutdown, too many connections (total or per user), a blocked
+ * host, a full disk, out of memory, a cluster node that is not ready, a read-only server after a failover, and killed
+ * queries and connections.
+ */
 const CONNECTION_ERRORS = new Set([
   1053, 1040, 1203, 1226, 1129, 1021, 1114, 1037, 1041, 1047, 1290, 1836, 1317, 1927, 3024, 4031,
 ])
-/** Missing privileges, databases and tables, a trigger or view whose definer is gone, and a table that is read-only or corrupt. */
+/**
+ * Errors that affect every row: a missing privilege, database or table, a trigger or view whose definer is gone, and a
+ * read-only or corrupt table.
+ */
 const SETUP_ERRORS = new Set([
   1044,
   1045,

@@ -1,11 +1,17 @@
 import type mysql from 'mysql2'
 
-/** Rejects values that do not fit, as other databases do, stores a zero in an auto-increment column as it is, returns all rows, and leaves no transaction open. */
+/**
+ * The session settings. They make MySQL reject values that do not fit, store a literal zero in auto-increment columns,
+ * return all rows of a query, and leave no transaction open.
+ */
 const SESSION = `SET time_zone = '+00:00', sql_mode = 'STRICT_ALL_TABLES,NO_AUTO_VALUE_ON_ZERO,NO_ENGINE_SUBSTITUTION', net_write_timeout = 31536000,
   sql_select_limit = 18446744073709551615, sql_big_selects = 1, autocommit = 1, completion_type = 'NO_CHAIN', sql_safe_updates = 0,
   sql_auto_is_null = 0`
 
-/** Statement timeouts meant for other applications would abort long queries on every retry. MySQL has one, MariaDB the other; 0 disables them. */
+/**
+ * The statement timeout variables of MariaDB and MySQL. They are set to 0 (disabled), because a timeout meant for other
+ * applications would abort a long query on every retry.
+ */
 const LIMITS = "'max_statement_time', 'max_execution_time'"
 
 /** The capabilities and limits of the server. */
@@ -14,12 +20,15 @@ export interface Capabilities {
   readonly maxBytes: number
   /** Whether columns of long text, bytes and JSON may have a default, as an expression. */
   readonly hasLongDefaults: boolean
-  /** A collation for keys that distinguishes all strings, even by trailing spaces. Old servers have none for the latter. */
+  /**
+   * The collation for key columns, under which different strings never compare equal. On old servers it still ignores
+   * trailing spaces.
+   */
   readonly keyCollation: string
   readonly isMariadb: boolean
 }
 
-/** Sets what the connectors rely on, whatever the defaults of the server are. */
+/** Applies the session settings that the connectors rely on, overriding the server's defaults. */
 export async function prepareSession(connection: mysql.Connection): Promise<Capabilities> {
   await connection.promise().query(SESSION)
   await preventDirtyReads(connection)
@@ -42,14 +51,17 @@ export async function prepareSession(connection: mysql.Connection): Promise<Capa
   }
 }
 
-/** Other isolation levels stay: they decide which locks a sink takes, and which binlog formats accept its writes. */
+/**
+ * Raises the isolation level if it is READ UNCOMMITTED. Other levels are left alone, because they determine which locks
+ * the sink takes and which binlog formats accept its writes.
+ */
 async function preventDirtyReads(connection: mysql.Connection): Promise<void> {
   const levels = await queryRows(connection, "SHOW VARIABLES LIKE 't%_isolation'")
   if (levels.some(([, level]) => String(level) === 'READ-UNCOMMITTED'))
     await connection.promise().query('SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED')
 }
 
-/** With the options of the connection, rows are arrays and values come as bytes. */
+/** Runs a query. The connection is configured to return rows as arrays and values as bytes. */
 export async function queryRows(
   connection: mysql.Connection,
   sql: string,

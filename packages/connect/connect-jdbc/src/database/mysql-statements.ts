@@ -12,7 +12,7 @@ import {
 
 export interface Statement {
   readonly start: string
-  /** The text of a row from the literals of its columns. */
+  /** Builds the SQL for one row from its column literals. */
   readonly row: (literals: readonly string[]) => string
   readonly between: string
   readonly end: string
@@ -28,7 +28,7 @@ function writtenColumns(database: Database, columns: readonly Column[]): readonl
   return columns.map((column, at) => ({ column, name: database.quote(column.name), at }))
 }
 
-/** `required` has the columns of the table that are NOT NULL and have no default. */
+/** Builds the statement for a write. `required` lists the table's NOT NULL columns that have no default. */
 export function buildStatement(
   database: Database,
   { action, table, columns, keyLength }: Write,
@@ -52,7 +52,8 @@ export function buildStatement(
         return `UPDATE ${to} SET ${set.join()} WHERE ${sameSql(key, literals)}`
       })
     case 'add': {
-      // An insert that omits a required column is rejected even if it inserts nothing. An explicit NULL is not.
+      // MySQL rejects an insert that omits a required column even if it inserts no row. So pass an explicit NULL for
+      // such columns.
       const omitted = required.filter((name) => !columns.some((column) => column.name === name))
       const inserted = writableColumns(all)
       const names = [...inserted.map(({ name }) => name), ...omitted.map((name) => database.quote(name))].join()
@@ -77,8 +78,11 @@ export function buildStatement(
 }
 
 /**
- * Any unique index makes MySQL update the row that it finds, also one with another key. The first assignment fails then, because EXP(1000) is out of range. Other
- * expressions would fail too early, before the server has compared the keys.
+ * Builds the assignments of `ON DUPLICATE KEY UPDATE`.
+ *
+ * MySQL updates the row that conflicts on any unique index, even a row with a different key. To prevent that, the first
+ * assignment evaluates EXP(1000) if the keys differ, which fails as out of range. Other failing expressions would raise
+ * their error before the keys are compared.
  */
 function changeSql(key: readonly WrittenColumn[], [first, ...others]: readonly WrittenColumn[]): string {
   const isSame = key.map(({ column, name }) =>
@@ -89,13 +93,16 @@ function changeSql(key: readonly WrittenColumn[], [first, ...others]: readonly W
   return [guarded, ...others.map((other) => `${other.name} = VALUES(${other.name})`)].join()
 }
 
-/** Whether a row has the key. The column alone uses the index; the bytes distinguish strings that its collation treats as equal. */
+/**
+ * Builds the condition that matches a row by key. The plain comparison uses the index, and a second, binary comparison
+ * distinguishes strings that the collation treats as equal.
+ */
 function sameSql(key: readonly WrittenColumn[], literals: readonly string[]): string {
   return key
     .map(({ column, name, at }) => {
       const value = literals[at] ?? ''
       if (column.isLoose !== true || !value.startsWith("'")) return `${name} = ${value}`
-      // CHAR has no trailing spaces.
+      // CHAR columns drop trailing spaces, so trim the value too.
       const text = column.type === 'char' ? `RTRIM(${value})` : value
       return `${name} = ${value} AND CAST(CONVERT(${name} USING utf8mb4) AS BINARY) = CAST(${text} AS BINARY)`
     })
@@ -122,7 +129,7 @@ export function joinWithin(texts: readonly string[], separator: string, maxBytes
   const parts: string[][] = []
   let bytes = Infinity
   for (const text of texts) {
-    // A character has up to three bytes.
+    // Assume the worst case of three bytes per character.
     const size = 3 * (text.length + separator.length)
     if (bytes + size > maxBytes) {
       parts.push([])
@@ -149,7 +156,8 @@ export function literal(value: SqlValue, { name, kind }: Column): string {
     throw new RefusedError(
       `The column ${name} cannot hold ${value}: MySQL has only finite numbers. Replace the value before the sink, or skip such records with errors.tolerance=all.`,
     )
-  // MySQL compares strings with numbers as floats, whichever is the column: '0123' and adjacent large numbers would be the same key.
+  // Write the literal in the column's type. MySQL compares a string with a number as floats, which would confuse keys
+  // such as '0123' and 123, or adjacent large numbers.
   if (typeof value === 'number' || typeof value === 'bigint')
     return kind === 'text' || kind === 'bytes' ? `'${value}'` : String(value)
   if (typeof value !== 'string') return String(value)
@@ -157,5 +165,5 @@ export function literal(value: SqlValue, { name, kind }: Column): string {
   return kind === 'bits' && /^[01]+$/.test(value) ? `b'${value}'` : mysql.escape(value)
 }
 
-/** A literal with more digits would be a float. */
+/** Matches the numeric literals that MySQL reads exactly. With more digits, it would read a float. */
 const EXACT_NUMBER = /^-?\d{1,35}(?:\.\d{1,30})?$/

@@ -56,7 +56,7 @@ function rethrowWithHint(error: unknown): never {
   )
 }
 
-/** MySQL and MariaDB. */
+/** A connection to MySQL or MariaDB. */
 class MysqlDatabase implements Database {
   readonly begin = 'BEGIN'
   private readonly connection: mysql.Connection
@@ -64,7 +64,7 @@ class MysqlDatabase implements Database {
   private readonly capabilities: Capabilities
   /** The tables and keys for which this transaction has found a unique index. */
   private readonly checkedKeys = new Set<string>()
-  /** What `target` has last read of each table: its columns, and the names of those that an insert must have. */
+  /** What `target` last read for each table: its columns, and the names of the columns that an insert requires. */
   private readonly targets = new Map<
     string,
     { readonly columns: readonly Column[]; readonly required: readonly string[] }
@@ -129,7 +129,7 @@ class MysqlDatabase implements Database {
   }
 
   async target(table: TableName): Promise<readonly Column[] | null> {
-    // A query keeps others from changing the table until the transaction ends, and SHOW does not.
+    // Query the table first: unlike SHOW, a query locks the table's definition until the transaction ends.
     if ((await this.describe(table)) === null) return null
     const shown = await this.show(`SHOW FULL COLUMNS FROM ${tableSql(this, table)}`)
     // `SELECT *` would omit invisible columns.
@@ -154,7 +154,10 @@ class MysqlDatabase implements Database {
     return toConstraints(definition, await queryRows(this.connection, dependenciesSql(table)))
   }
 
-  /** Without the id there is only the second in which the table was created. */
+  /**
+   * Returns the InnoDB table ID. If that is unavailable, falls back to the creation time, which has only one-second
+   * resolution.
+   */
   async identity(table: TableName): Promise<string | null> {
     const ids = await queryRows(this.connection, tableIdSql(table, this.capabilities.isMariadb)).catch(
       (error: unknown) => {
@@ -170,7 +173,10 @@ class MysqlDatabase implements Database {
     return (await queryRows(this.connection, existsSql(this, key)).catch(withoutRows)).length > 0
   }
 
-  /** InnoDB checks after each row, so rows that reference each other could not be deleted together. */
+  /**
+   * Deletes all rows. If only the table references itself, foreign key checks are disabled meanwhile: InnoDB checks
+   * after each row, so it could not delete rows that reference each other.
+   */
   async empty(table: TableName): Promise<void> {
     const referrers = (await queryRows(this.connection, referencingTablesSql(table))).map(([name]) => String(name))
     const isOwn = referrers.length > 0 && referrers.every((name) => name === table.name)
@@ -222,7 +228,10 @@ class MysqlDatabase implements Database {
     }
   }
 
-  /** An upsert matched the row of another key. A plain insert fails at the same index, and names it. Among several rows, the sink finds the offending one. */
+  /**
+   * Produces a helpful error for an upsert that matched a row with a different key. A single row is retried as a plain
+   * insert, whose error names the violated index. With several rows, the caller must first isolate the offending row.
+   */
   private async explain(writes: readonly Write[], cause: unknown): Promise<void> {
     const write = writes.find(({ action }) => action === 'upsert')
     if (write?.rows.length !== 1 || write !== writes.at(-1))
@@ -257,7 +266,8 @@ class MysqlDatabase implements Database {
 
   async *read({ sql, columns, pageRows }: Read): AsyncGenerator<readonly (readonly ReadValue[])[]> {
     const rows: Readable = this.connection.query(sql).stream({ highWaterMark: pageRows })
-    // The driver reports a lost connection only to callbacks: a stream would wait forever.
+    // Watch the socket directly. The driver reports a lost connection only to callbacks, so a stream would wait
+    // forever.
     const { stream: socket } = this.connection as unknown as { readonly stream: Duplex }
     const lost = (): void => void rows.destroy(new Error('the connection to the database was lost'))
     if (socket.destroyed) lost()
@@ -274,7 +284,8 @@ class MysqlDatabase implements Database {
       isComplete = true
     } finally {
       socket.off('close', lost)
-      // The server would send the remaining rows before it responds to the next query.
+      // Drop the connection if reading stopped early. Otherwise the next query would have to wait for all remaining
+      // rows.
       if (!isComplete) this.connection.destroy()
     }
     if (page.length > 0) yield page
@@ -306,7 +317,7 @@ class MysqlDatabase implements Database {
     )
   }
 
-  /** Without a unique index there is never a duplicate key, and each change of a row would add another one. */
+  /** Throws if the key has no unique index. Without one, every upsert would insert a new row instead of updating. */
   private async checkKey({ table, columns, keyLength }: Write): Promise<void> {
     const key = columns.slice(0, keyLength)
     const names = key.map(({ name }) => name).join()
@@ -319,7 +330,10 @@ class MysqlDatabase implements Database {
     this.checkedKeys.add(`${name} ${names}`)
   }
 
-  /** The unique indexes of a key. MariaDB adds the time of system versioning to them. */
+  /**
+   * Returns the unique indexes on the key columns. In system-versioned tables, MariaDB adds a time column to each
+   * index.
+   */
   private async findUniqueIndexes(table: TableName, key: readonly Column[]): Promise<readonly string[]> {
     const rows = await this.show(`SHOW INDEX FROM ${tableSql(this, table)} WHERE Non_unique = 0`)
     const versioned = new Set(
@@ -346,7 +360,7 @@ export const mysqlAndMariadb: Driver = {
   isTlsUnsupported: (error) => (error as { readonly code?: string }).code === 'HANDSHAKE_NO_SSL_SUPPORT',
 }
 
-/** The server would close the connection instead of responding. */
+/** Throws if a statement is too large. The server would close the connection instead of returning an error. */
 function checkSize(sql: string, max: number): void {
   const bytes = Buffer.byteLength(sql)
   if (bytes >= max)

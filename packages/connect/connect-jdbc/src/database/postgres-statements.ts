@@ -41,7 +41,10 @@ export function writeSql(database: Database, { action, table, columns, keyLength
   return `${insert} ON CONFLICT (${key.map(({ name }) => name).join()}) DO ${conflictSql(key, others)}`
 }
 
-/** Without a column to update, a key column is set to itself, where the statement must report whether the keys are equal. */
+/**
+ * Builds the action of `ON CONFLICT`. If there is no column to update but the key compares loosely, it assigns a key
+ * column to itself, so that the statement still reveals whether the keys match exactly.
+ */
 function conflictSql(key: readonly WrittenColumn[], others: readonly WrittenColumn[]): string {
   const loose = key.filter(({ column }) => column.isLoose)
   const set = others.length === 0 ? loose.slice(0, 1) : others
@@ -57,7 +60,7 @@ function sameSql({ column, name }: WrittenColumn, value: string): string {
   return column.isLoose ? `${isSame} AND t.${name}::text COLLATE "C" = ${value}::text COLLATE "C"` : isSame
 }
 
-/** `unnest` would also take arrays and composite types apart. */
+/** Whether a column's values must be sent as text, because `unnest` would expand arrays and composite types. */
 function isSentAsText({ kind }: Column): boolean {
   return kind === 'array' || kind === 'other'
 }
@@ -67,8 +70,8 @@ export function toColumnArrays({ columns, rows }: Pick<Write, 'columns' | 'rows'
 }
 
 /**
- * Selects `Constraints` as JSON. Each partition of a table may have constraints of its own. Its foreign keys name other
- * tables than the sink does, so their internal triggers count as unknown effects.
+ * Selects a table's `Constraints` as JSON, including those of its partitions. A partition's foreign keys use table
+ * names that the sink does not know, so their internal triggers count as unknown effects.
  */
 export const CONSTRAINTS = `
   SELECT json_build_object(
@@ -82,13 +85,16 @@ export const CONSTRAINTS = `
       WHERE pg_constraint.oid IN (SELECT tgconstraint FROM pg_trigger WHERE tgrelid = to_regclass($1)))) AS json
   FROM pg_class c WHERE c.oid = ANY (to_regclass($1)::oid || ARRAY(SELECT inhrelid FROM pg_inherits WHERE inhparent = to_regclass($1)))`
 
-/** Another type resets the collation of a column. There is no row for a domain, which would lose its constraints and its default. */
+/**
+ * Selects a column's COLLATE clause, which must be restated when its type changes. Returns no row for a domain column,
+ * because changing its type would drop the domain's constraints and default.
+ */
 export const COLLATE_CLAUSE = `
   SELECT coalesce(' COLLATE ' || collnamespace::regnamespace || '.' || quote_ident(collname), '') AS clause
   FROM pg_attribute JOIN pg_type t ON t.oid = atttypid LEFT JOIN pg_collation c ON c.oid = attcollation
   WHERE attrelid = to_regclass($1) AND attname = $2 AND typtype <> 'd'`
 
-/** The types without limits. */
+/** The widest PostgreSQL type of each kind. */
 export const WIDEST: Readonly<Record<WiderType['kind'], string>> = {
   integer: 'BIGINT',
   decimal: 'NUMERIC',
@@ -99,12 +105,12 @@ export const WIDEST: Readonly<Record<WiderType['kind'], string>> = {
   instant: 'TIMESTAMPTZ',
 }
 
-/** An array nested in the array of a column is sent as text. */
+/** Formats an element of a column's parameter array. An element that is itself an array is sent as text. */
 function elementText(value: SqlValue): string {
   return Array.isArray(value) ? quote(valueText(value)) : valueText(value)
 }
 
-/** A value as a part of the text of an array. */
+/** Formats a value for use inside an array literal. */
 function valueText(value: SqlValue): string {
   switch (typeof value) {
     case 'string':
@@ -119,7 +125,7 @@ function valueText(value: SqlValue): string {
   }
 }
 
-/** A value as text of its own. */
+/** Formats a standalone value as text. */
 export function plainText(value: SqlValue): string {
   if (value instanceof Uint8Array) return `\\x${hex(value)}`
   return Array.isArray(value) ? arrayText(value.map(valueText)) : String(value)

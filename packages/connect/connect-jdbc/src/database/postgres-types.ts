@@ -21,7 +21,7 @@ const TYPES: Readonly<Record<Exclude<Schema['type'], 'array'>, string>> = {
   struct: 'JSONB',
 }
 
-/** Sources give unbounded bit strings the maximum integer as their length. */
+/** The maximum length of a bit string in PostgreSQL. Sources report the maximum integer for unbounded bit strings. */
 const MAX_BITS = 83_886_080
 
 const NAMED_TYPES: Readonly<Record<string, string>> = {

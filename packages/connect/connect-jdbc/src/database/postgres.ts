@@ -24,7 +24,7 @@ import {
 import { toColumnArrays, COLLATE_CLAUSE, CONSTRAINTS, plainText, WIDEST, writeSql } from './postgres-statements.ts'
 import { newType } from './postgres-types.ts'
 
-/** The kinds of the types in `pg_type`. */
+/** The column kind for each type name in `pg_type`. */
 const KINDS: Readonly<Record<string, ColumnKind>> = {
   bool: 'boolean',
   int2: 'integer',
@@ -53,21 +53,24 @@ const KINDS: Readonly<Record<string, ColumnKind>> = {
 
 const BITS: Readonly<Record<string, number>> = { int2: 16, int4: 32, int8: 64, oid: 64, float4: 32, float8: 64 }
 
-/** Dates and numbers must arrive as the database writes them, whatever its settings are. */
+/** Session settings that fix the output format of dates and numbers, regardless of the server's defaults. */
 const SESSION = `SET TIME ZONE 'UTC'; SET DateStyle = 'ISO'; SET IntervalStyle = 'iso_8601'; SET bytea_output = 'hex'; SET standard_conforming_strings = on;
   SET extra_float_digits = 3; SET quote_all_identifiers = off`
 
-/** Timeouts meant for other applications would abort a long query on every retry. Older versions do not have all of them. */
+/**
+ * Disables the timeouts that this server version has. A timeout meant for other applications would abort a long query
+ * on every retry.
+ */
 const UNLIMITED = `SELECT set_config(name, '0', true) FROM pg_settings
   WHERE name IN ('statement_timeout', 'lock_timeout', 'transaction_timeout', 'idle_in_transaction_session_timeout')`
 
-/** How many statements are sent at once. After an error, the server logs another one for each of the rest. */
+/** How many statements are sent at once. If one fails, the server also logs an error for each remaining statement. */
 const PIPELINE_DEPTH = 256
 /** How long closing a connection may wait for a statement. */
 const CLOSE_MS = 200
 
 class PostgresDatabase implements Database {
-  // A stalled worker must not keep its locks from the task that takes over.
+  // The timeout keeps a stalled worker's locks from blocking the task that takes over.
   readonly begin = `BEGIN; SET LOCAL idle_in_transaction_session_timeout = '5min'`
   private readonly client: Client
 
@@ -134,7 +137,7 @@ class PostgresDatabase implements Database {
   }
 
   async target(table: TableName): Promise<readonly Column[] | null> {
-    // The query for the columns of a missing table would abort the transaction.
+    // Check that the table exists first, because querying a missing table would abort the transaction.
     if ((await this.identity(table)) === null) return null
     const columns = await this.readColumns(table, 'write')
     if (columns === null) throw new Error(`the table ${tableSql(this, table)} was dropped or renamed`)
@@ -146,7 +149,7 @@ class PostgresDatabase implements Database {
     return JSON.parse(rows[0]?.json as string) as Constraints
   }
 
-  /** TRUNCATE gives a table another file, or all of its partitions. */
+  /** Identifies a table by its data files and those of its partitions, which TRUNCATE replaces. */
   async identity(table: TableName): Promise<string | null> {
     const sql = `WITH RECURSIVE parts AS (SELECT to_regclass($1)::oid AS oid UNION SELECT inhrelid FROM pg_inherits JOIN parts ON inhparent = parts.oid)
       SELECT to_regclass($1)::oid || '.' || coalesce(min(nullif((SELECT relfilenode FROM pg_class c WHERE c.oid = parts.oid), 0)::bigint), 0) AS id FROM parts`
@@ -268,7 +271,7 @@ interface TypeRow {
   readonly type: string
   readonly name: string
   readonly modifier: string
-  /** Also that of the type behind a domain. */
+  /** The type modifier. For a domain, this is the modifier of its base type. */
   readonly inner_modifier: string
   readonly element_type: string | null
   readonly element_name: string | null
@@ -281,7 +284,10 @@ interface TypeRow {
   readonly version: string
 }
 
-/** A domain is treated as its base type. Boxes, and types such as `int2vector`, have elements without commas between them: they remain text. */
+/**
+ * Selects the column types. A domain is treated as its base type. Arrays of boxes and types such as `int2vector` are
+ * read as text, because their elements are not comma-separated.
+ */
 const COLUMNS = `
   SELECT format_type(t.oid, -1) AS type, coalesce(base.typname, t.typname) AS name,
     modifier, CASE WHEN base.oid IS NULL THEN modifier ELSE t.typtypmod END AS inner_modifier,
@@ -303,7 +309,10 @@ const COLUMNS = `
 
 const INTERVALS_WITH_INFINITY = 170_000
 
-/** The limits of domains and of the elements of arrays apply when rows are written. The schemas of the source do not depend on them. */
+/**
+ * Why the columns are being described. Size limits of domains and array elements matter only for writing, and do not
+ * affect the source's schemas.
+ */
 type Use = 'read' | 'write'
 
 function toColumn(name: string, row: TypeRow, use: Use): Column {

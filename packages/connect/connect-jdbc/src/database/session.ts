@@ -8,7 +8,9 @@ import { sqlite } from './sqlite.ts'
 const DRIVERS: Readonly<Record<Address['product'], Driver>> = { postgresql: postgres, mysql: mysqlAndMariadb, sqlite }
 
 export interface RetryOptions {
-  /** How often a step is retried while the database is unavailable. Conflicts with other transactions do not count. */
+  /**
+   * The maximum number of retries while the database is unavailable. Conflicts with other transactions do not count.
+   */
   readonly max: number
   readonly backoffMs: number
   readonly signal: AbortSignal
@@ -32,7 +34,7 @@ export class Session {
   async open(): Promise<Database> {
     this.database ??= await this.connect().catch((error: unknown) => {
       if (this.classifyError(error) !== 'refused') throw error
-      // A connection failure is not caused by a record.
+      // No record is to blame for a connection failure, so report it as a setup error.
       throw new SetupError((error as Error).message, { cause: error })
     })
     return this.database
@@ -73,7 +75,7 @@ export class Session {
       }
   }
 
-  /** The next use opens another connection. */
+  /** Closes the connection. The next use opens a new one. */
   async close(): Promise<void> {
     const { database } = this
     this.database = null

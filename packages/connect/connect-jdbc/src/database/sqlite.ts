@@ -25,7 +25,8 @@ import {
 
 /** SQLite runs in this process: its calls are synchronous. */
 class SqliteDatabase implements Database {
-  // A transaction that begins to write later could find that others have written since.
+  // Take the write lock up front. A deferred transaction could fail because another connection has written since it
+  // began.
   readonly begin = 'BEGIN IMMEDIATE'
   private readonly database: DatabaseSync
 
@@ -53,7 +54,7 @@ class SqliteDatabase implements Database {
       const rows = this.readColumns(`${of}table_xinfo(${this.quote(selection.name)})`)
       return rows.length === 0 ? null : rows
     }
-    // A view has the declared types of the columns that it selects.
+    // Describe the query through a temporary view, which exposes the declared types of the selected columns.
     this.database.exec(`CREATE TEMP VIEW millrace_query AS SELECT * FROM ${fromSql(this, selection)}`)
     try {
       return this.readColumns('temp.table_xinfo(millrace_query)')
@@ -85,7 +86,7 @@ class SqliteDatabase implements Database {
     }
   }
 
-  /** SQLite counts only the changes of all tables together. */
+  /** Returns the version of the whole database schema, because SQLite has no per-table version. */
   async identity({ schema }: TableName): Promise<string> {
     const { schema_version: version } =
       this.database.prepare(`PRAGMA ${this.quote(schema ?? 'main')}.schema_version`).get() ?? {}
@@ -169,7 +170,9 @@ class SqliteDatabase implements Database {
     return String(this.database.prepare(`SELECT strftime('%Y-%m-%d %H:%M:%f', 'now') AS now`).get()?.['now'])
   }
 
-  /** Times are text, or milliseconds since 1970 as the JDBC driver writes them. */
+  /**
+   * SQLite stores times as text, or as epoch milliseconds if the JDBC driver wrote them. The expression handles both.
+   */
   timeExpression({ name }: Column): string {
     const column = this.quote(name)
     const text = `strftime('%Y-%m-%d %H:%M:%f', ${column}`
@@ -196,7 +199,7 @@ class SqliteDatabase implements Database {
   }
 }
 
-/** Of a virtual table. The numbers above are those of generated columns. */
+/** The `hidden` value that marks a virtual table's hidden column. Higher values mark generated columns. */
 const HIDDEN = 1
 
 export const sqlite: Driver = {
@@ -207,11 +210,14 @@ export const sqlite: Driver = {
 
 function classifyError(error: unknown): ErrorKind {
   const code = (error as { readonly errcode?: number }).errcode
-  // The numbers above 255 are extended result codes of the same errors.
+  // The low byte of an extended result code is its primary result code.
   return code === undefined ? 'setup' : (FAULTS[code & 0xff] ?? 'refused')
 }
 
-/** Busy and locked; an I/O error, a full disk; a file that cannot be opened, written or parsed. */
+/**
+ * Classifies SQLite result codes: busy, locked, I/O error, disk full, and a file that cannot be opened, written or
+ * parsed.
+ */
 const FAULTS: Readonly<Record<number, ErrorKind>> = {
   5: 'conflict',
   6: 'conflict',
@@ -223,7 +229,7 @@ const FAULTS: Readonly<Record<number, ErrorKind>> = {
   26: 'setup',
 }
 
-/** The parameters of a statement must be those that it has. */
+/** Whether the statement has a parameter for this column. Binding an unused parameter is an error. */
 function isBound({ action, columns, keyLength }: Write, at: number): boolean {
   const column = columns[at] as Column
   if (action === 'delete' || action === 'update') return at < keyLength || column.isComputed !== true
@@ -256,14 +262,14 @@ function writeSql(database: Database, { action, table, columns, keyLength }: Wri
 
 function toInputValue(value: SqlValue, { kind }: Column): SQLInputValue {
   if (typeof value === 'boolean') return value ? 1n : 0n
-  // SQLite would store null for NaN, and has no integers beyond 64 bits.
+  // Send these as text: SQLite would store NaN as null, and has no integers beyond 64 bits.
   if (Number.isNaN(value) || (typeof value === 'bigint' && BigInt.asIntN(64, value) !== value)) return String(value)
-  // Node binds a number as a float, which would be stored as 5.0 in a column of text.
+  // Bind integers as bigints. Node binds a number as a float, so a text column would store 5 as 5.0.
   const isInteger = typeof value === 'number' && Number.isInteger(value) && Math.abs(value) < 2 ** 63
   return isInteger && kind !== 'float' ? BigInt(value) : (value as SQLInputValue)
 }
 
-/** What the declared type of a column contains. The first match wins. */
+/** Patterns that map a column's declared type to its kind. The first match wins. */
 const KINDS: readonly (readonly [RegExp, ColumnKind, number?])[] = [
   [/BOOL/i, 'boolean'],
   [/INT/i, 'integer', 64],
@@ -281,7 +287,7 @@ function toColumn({ name, type, notnull, pk, hidden }: Record<string, unknown>):
   const declared = String(type)
   const [, kind, size] = KINDS.find(([pattern]) => pattern.test(declared)) ?? [null, 'other' as const]
   const [, digits, scale = 0] = /\((\d+)(?:\s*,\s*(\d+))?\)/.exec(declared) ?? []
-  // Other columns of a primary key may be null unless they are declared otherwise.
+  // Only an INTEGER primary key (the row ID) is implicitly NOT NULL. Other key columns are nullable by default.
   const isRowId = Number(pk) === 1 && /^INTEGER$/i.test(declared)
   const base = {
     name: String(name),
@@ -312,7 +318,10 @@ const TYPES: Readonly<Record<Schema['type'], string>> = {
   struct: 'TEXT',
 }
 
-/** A number with a decimal point would become a float in any column but a text column. */
+/**
+ * The column types for logical types. Decimals use TEXT, because SQLite would convert them to floats in any other
+ * column.
+ */
 const NAMED_TYPES: Readonly<Record<string, string>> = {
   [DECIMAL]: 'TEXT',
   [DATE]: 'DATE',

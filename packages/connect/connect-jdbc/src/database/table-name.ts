@@ -5,7 +5,7 @@ export const PROGRESS_TABLE = 'millrace_sink_progress'
 
 const PART = /"(?:[^"]|"")+"|`(?:[^`]|``)+`|[^."`]+/g
 
-/** Splits `schema."my table"` at the dots that are not quoted. Quotes are `"` or those of MySQL. */
+/** Splits `schema."my table"` at unquoted dots. Both double quotes and MySQL's backticks are recognized. */
 export function splitName(text: string): readonly string[] {
   const parts = text.match(PART) ?? []
   if (parts.length === 0 || parts.join('.') !== text) throw new Error(`"${text}" is not a valid table name.`)
@@ -15,12 +15,12 @@ export function splitName(text: string): readonly string[] {
   })
 }
 
-/** The table that the last parts of a name stand for. */
+/** Interprets the last two parts of a qualified name as schema and table. */
 export function toTableName(parts: readonly string[]): TableName {
   return { schema: parts.at(-2) ?? null, name: parts.at(-1) as string }
 }
 
-/** The name without quotes, as offsets and lists of tables have it. */
+/** Returns the unquoted table name, as used in offsets and table lists. */
 export function plainName({ schema, name }: TableName): string {
   return schema === null ? name : `${schema}.${name}`
 }

@@ -3,7 +3,7 @@ import { RefusedError } from '../database/database.ts'
 
 export type Fields = Readonly<Record<string, unknown>>
 
-/** What a record says about a row. */
+/** The row change that a record describes. */
 export interface ChangeEvent {
   readonly operation: 'write' | 'delete' | 'truncate' | 'none'
   /** The row after the change; null after a deletion. */
@@ -14,11 +14,11 @@ export interface ChangeEvent {
   readonly before: Fields | null
   /** The `source` block of a Debezium change event. */
   readonly source: Fields | null
-  /** It is the change of one row, and not a row that a snapshot has read. */
+  /** Whether this is a single-row change from the database log, rather than a snapshot row. */
   readonly isFromLog: boolean
 }
 
-/** A record as it is: a row, or null for a deletion. */
+/** The defaults for a plain record without a change event envelope: a row, or null for a delete. */
 const PLAIN = { before: null, source: null, isFromLog: false } as const
 
 /** Reads a row, a tombstone, or a change event in the format of Debezium. Throws if the value is something else. */
@@ -48,7 +48,7 @@ function unwrapEnvelope(envelope: Schema | null, event: Fields): ChangeEvent {
   }
 }
 
-/** Snapshot rows are written like others. Messages (`m`) concern no row. */
+/** Maps Debezium's operation codes. Snapshot reads (`r`) are ordinary writes, and messages (`m`) affect no row. */
 const OPERATIONS: Readonly<Record<string, ChangeEvent['operation']>> = {
   c: 'write',
   r: 'write',

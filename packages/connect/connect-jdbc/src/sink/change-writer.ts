@@ -13,22 +13,22 @@ import type { SinkSettings } from './sink-config.ts'
 import { isPartial, rowKey, mergeRows, overwrites, type Row } from './table-batch.ts'
 import type { RowChange, WriteOrder } from './write-order.ts'
 
-/** What a record does to its table, ready for the database. */
+/** A record's effect on its table, with the values converted for the database. */
 export interface Change extends ChangeRecords {
   readonly table: TableName
   readonly operation: 'write' | 'delete' | 'truncate'
   readonly row: Row
   /** The keys that the row had before, the latest first. */
   readonly oldKeys: readonly Row[]
-  /** The row had another key, also if that is not known. */
+  /** Whether the row's key has changed. This can be true even if the old key is unknown. */
   readonly hasMoved: boolean
-  /** The source may have written it before. */
+  /** Whether the source may have sent this change before. */
   readonly mayBeDuplicate?: boolean
   /** The changes that were merged into this one while they were waiting, in order. */
   readonly parts?: readonly Change[]
 }
 
-/** The database has rejected one of these changes by rolling back the whole transaction. */
+/** Thrown when the database rejects one of the changes by rolling back the whole transaction. */
 export class RolledBackByRejection extends RefusedError {
   readonly changes: readonly Change[]
 
@@ -41,19 +41,22 @@ export class RolledBackByRejection extends RefusedError {
 export interface WriteOptions {
   readonly mode: SinkSettings['mode']
   readonly order: WriteOrder
-  /** Rejections roll back the whole transaction, so only trying each change alone identifies the offending one. */
+  /**
+   * Whether to write each change separately. If a rejection rolls back the whole transaction, this is the only way to
+   * find the offending change.
+   */
   readonly triesSingly: boolean
   readonly isRejection: (error: unknown) => boolean
   readonly reject: (change: ChangeRecords, error: Error) => Promise<void>
 }
 
-/** Writes changes in an open transaction, with the effect of their order. */
+/** Writes changes in an open transaction, with the same result as applying them in order. */
 export class ChangeWriter {
   /** The number of inserts that were skipped, because the source has repeated them. */
   duplicates = 0
   private readonly database: Database
   private readonly options: WriteOptions
-  /** What the database has rejected so far, by the name of its row. */
+  /** The changes that the database has rejected and that await a retry, keyed by row ID. */
   private readonly waiting = new Map<string, { readonly change: Change; readonly error: Error }>()
 
   constructor(database: Database, options: WriteOptions) {
@@ -61,7 +64,7 @@ export class ChangeWriter {
     this.options = options
   }
 
-  /** Throws if the database rejects any of them. */
+  /** Writes the changes. Throws if the database rejects any of them. */
   async write(changes: readonly Change[]): Promise<void> {
     const { mode, order } = this.options
     const pending: RowChange[] = []
@@ -77,8 +80,10 @@ export class ChangeWriter {
   }
 
   /**
-   * Finds and reports the changes that the database rejects. Each gets a second chance: a later change of its row replaces it, or the rest of the batch
-   * makes room for it, as when the source has checked a constraint only at the end of a statement.
+   * Finds and reports the changes that the database rejects.
+   *
+   * A rejected change is not reported at once. A later change to its row may replace it, or the rest of the batch may
+   * resolve the conflict, for example if the source checked a constraint only at the end of a statement.
    */
   async isolateRejected(changes: readonly Change[]): Promise<void> {
     if (this.options.triesSingly) for (const change of changes) await this.writeOne(change)
@@ -111,7 +116,10 @@ export class ChangeWriter {
     else await this.reject(change, error)
   }
 
-  /** Any part of a merged change may be the offending one, so each of them is stored or rejected by itself. */
+  /**
+   * Reports a rejected change. For a merged change, any part may be at fault, so each part is stored or rejected
+   * separately.
+   */
   private async reject({ record, left, parts }: Change, error: Error): Promise<void> {
     if (parts === undefined) return this.options.reject({ record, left }, error)
     for (const part of parts) {
@@ -126,12 +134,16 @@ export class ChangeWriter {
     return (await this.hasAny(table, [row])) === true
   }
 
-  /** A value that the table does not accept stays invalid, whatever comes later. */
+  /**
+   * Whether later changes in the batch could resolve this rejection. They can resolve a row conflict, but never an
+   * invalid value.
+   */
   private async canWait({ table, operation, row, oldKeys }: Change, error: Error): Promise<boolean> {
     if (operation !== 'truncate' && (row.keyLength === 0 || this.options.mode === 'insert')) return false
     if (this.database.isRowConflict(error)) return true
     if (!isPartial(row)) return false
-    // A repeated change that lacks a large value also fails if a later change has removed its row.
+    // A redelivered change that lacks a large value fails if a later change has already removed its row, so let it wait
+    // too.
     return (await this.hasAny(table, [row, ...oldKeys])) === false
   }
 
@@ -144,7 +156,10 @@ export class ChangeWriter {
     return (await this.attempt([], lookUp)) === null ? exists : null
   }
 
-  /** Settles what must not be written after this change, and takes over what it replaces. */
+  /**
+   * Retries the waiting changes that must precede this change. Any that still fail are merged into it or rejected.
+   * Returns the change to write.
+   */
   private async withWaiting(given: Change): Promise<Change> {
     let change = given
     const names = rowIds(given)
@@ -152,7 +167,8 @@ export class ChangeWriter {
       this.waiting.delete(name)
       const error = await this.tryWrite([earlier])
       if (error === null || given.operation === 'truncate') continue
-      // Without a conflict, one of the earlier values may be invalid, so none may become part of the later change.
+      // Unless the error was a row conflict, the earlier change may have an invalid value, which must not leak into the
+      // later change.
       const canReplace =
         this.database.isRowConflict(error) || given.operation === 'delete' || overwrites(given.row, earlier.row)
       if (names.includes(name) && canReplace) change = supersede(earlier, change)
@@ -161,7 +177,7 @@ export class ChangeWriter {
     return change
   }
 
-  /** The pending changes that concern the same rows as one of these. */
+  /** Returns the waiting changes that affect the same rows as any of the given changes. */
   private waitingBefore(changes: readonly Change[]): readonly (readonly [string, Change])[] {
     if (this.waiting.size === 0) return []
     const names = new Set(changes.flatMap(rowIds))

@@ -3,7 +3,7 @@ import type { Column, SqlValue } from '../database/database.ts'
 import { dateTimeText, parseDateTime } from '../times.ts'
 import { isFloat } from './range-check.ts'
 
-/** Normalizes a value that is written to a column, and what the database returns for it, to the same text. */
+/** Normalizes a value to text, so that a written value compares equal to what the database returns for it. */
 export function toCell(value: SqlValue | undefined, column: Column): Cell {
   if (value === undefined) return false
   if (value === null) return null
@@ -19,7 +19,7 @@ export function toCell(value: SqlValue | undefined, column: Column): Cell {
 const MAX_DIMENSIONS = 6
 
 function normalizeText(text: string, { kind, type, size, keepsDigits }: Column): string {
-  // SQLite has a float for such a number, which comes back with an exponent.
+  // SQLite stores such a small decimal as a float, and returns it in exponent notation.
   if (keepsDigits && kind === 'decimal' && /^-?0\.0{6}\d+$/.test(text) && isFloat(text, 64)) return String(Number(text))
   switch (kind) {
     case 'boolean':
@@ -29,7 +29,7 @@ function normalizeText(text: string, { kind, type, size, keepsDigits }: Column):
     case 'time':
       return /^[-\d:]*\.\d*$/.test(text) ? text.replace(/\.?0*$/, '') : text
     case 'float':
-      // MySQL returns six digits of a FLOAT.
+      // Compare only six digits of a FLOAT, because MySQL returns no more.
       return size === 32 ? Math.fround(Number(text)).toPrecision(type === 'float' ? 6 : 9) : String(Number(text))
     case 'date':
     case 'timestamp':
@@ -50,7 +50,7 @@ function instantText(text: string, kind: Column['kind']): string {
   return kind === 'date' ? text.replace(/[ T]\d\d:\S*/, '') : text
 }
 
-/** Databases sort the fields of objects, and normalize whitespace. */
+/** Normalizes JSON for comparison, because databases reorder object fields and change whitespace. */
 function jsonText(text: string): string {
   const sorted = (_name: string, value: unknown): unknown =>
     typeof value === 'object' && value !== null && !Array.isArray(value)
@@ -63,7 +63,7 @@ function jsonText(text: string): string {
   }
 }
 
-/** All databases preserve 64-bit integers in JSON. MySQL converts other numbers to doubles. */
+/** A JSON reviver that keeps 64-bit integers exact, as all databases do. Other numbers become doubles, as in MySQL. */
 function withAllDigits(_name: string, value: unknown, { source = '' }: { readonly source?: string } = {}): unknown {
   const isLong = /^-?\d{16,}$/.test(source) && Math.abs(Number(value)) <= 2 ** 64
   return isLong && String(value) !== source ? `\0${source}` : value

@@ -1,6 +1,6 @@
 import type { Column, SqlValue } from '../database/database.ts'
 
-/** Of the structs `io.debezium.data.geometry.…`. Only some have all fields. */
+/** The fields of the `io.debezium.data.geometry.…` structs. Not every struct has all of them. */
 interface GeometryStruct {
   readonly wkb?: Uint8Array | null
   readonly srid?: number | null
@@ -22,13 +22,13 @@ export function isGeometry(name: string | undefined): boolean {
   return name?.startsWith(NAMES) === true
 }
 
-/** The conversion for columns that have a geometric type; null for others, which get JSON. */
+/** Returns the conversion for a geometry column, or null for other columns, which store geometries as JSON. */
 export function geometryConversion({ type, kind }: Column): ((value: unknown) => SqlValue) | null {
   const write = type === 'geometry' && kind === 'bytes' ? withSrid : WRITERS[type]
   return write === undefined ? null : (value) => write(value as GeometryStruct)
 }
 
-/** PostgreSQL separates the boxes of an array with semicolons, because they have commas. */
+/** Formats an array of boxes. PostgreSQL separates them with semicolons, because a box contains commas. */
 export function boxArray(value: unknown): SqlValue {
   const boxes = value as readonly (GeometryStruct | null)[]
   return `{${boxes.map((box) => (box === null ? 'NULL' : boxText(box))).join(';')}}`
@@ -39,7 +39,7 @@ function boxText(value: GeometryStruct): string {
   return pointsText([first, opposite])
 }
 
-/** What MySQL stores: the SRID, 0 for none, followed by well-known binary (WKB). */
+/** Encodes a geometry for MySQL: the SRID (0 for none), followed by well-known binary (WKB). */
 function withSrid({ wkb, srid }: GeometryStruct): SqlValue {
   const reference = Buffer.alloc(4)
   reference.writeUInt32LE(srid ?? 0)
@@ -48,7 +48,7 @@ function withSrid({ wkb, srid }: GeometryStruct): SqlValue {
 
 const HAS_SRID = 0x2000_0000
 
-/** What PostGIS reads (EWKB): a flag in the type indicates that the SRID follows. */
+/** Encodes a geometry as EWKB for PostGIS. A flag in the type field indicates that the SRID follows. */
 function toEwkb({ wkb, srid }: GeometryStruct): SqlValue {
   const bytes = Buffer.from(wkb ?? [])
   if (srid === null || srid === undefined || bytes.length < 5) return bytes.toString('hex')
@@ -67,7 +67,7 @@ function toEwkb({ wkb, srid }: GeometryStruct): SqlValue {
 const pointText = ([x, y]: Point): string => `(${x},${y})`
 const pointsText = (points: readonly Point[]): string => points.map(pointText).join()
 
-/** The text of PostgreSQL's own types. */
+/** The formatters for PostgreSQL's geometric types, by type name. */
 const WRITERS: Readonly<Record<string, (value: GeometryStruct) => SqlValue>> = {
   geometry: toEwkb,
   geography: toEwkb,
@@ -104,7 +104,7 @@ function readPoints({ wkb }: GeometryStruct): readonly Point[] {
 
 const POLYGON = 3
 
-/** A ring ends where it begins, and PostgreSQL's polygons do not. */
+/** Reads a ring without its closing point. WKB repeats the first point at the end, but PostgreSQL's polygons do not. */
 function readRing(value: GeometryStruct): readonly Point[] {
   const points = readPoints(value)
   const [first, last] = [points[0], points.at(-1)]

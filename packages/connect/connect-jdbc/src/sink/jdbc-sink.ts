@@ -35,7 +35,7 @@ export const jdbcSink: SinkConnector<typeof SINK_KEYS> = {
   createTask: () => new JdbcSinkTask(),
 }
 
-/** How long the deletion of a key change waits for its creation, which a filter may have dropped. */
+/** How long the delete half of a key change waits for the create half, which a filter may have dropped. */
 const KEY_CHANGE_MS = 5 * 60_000
 /** How long stopping a task waits for the database. */
 const STOP_MS = 2_000
@@ -46,11 +46,14 @@ class JdbcSinkTask implements SinkTask<SinkConfig> {
   private session: Session | null = null
   private progress: Progress | null = null
   private writer!: RecordWriter
-  /** The next offsets of the partitions, by the objects that their records share. */
+  /** The next offset of each partition, keyed by the partition object that its records share. */
   private readonly stored = new Map<TopicPartition, number>()
-  /** What was stored by a call that then failed. Its records are redelivered, and would be inserted twice. */
+  /**
+   * The records that a call stored before it failed. They are skipped on redelivery, so that they are not inserted
+   * twice.
+   */
   private readonly done = new Set<SinkRecord>()
-  /** The first records of a key change whose last one has not arrived yet. */
+  /** The delete records of each key change whose create record has not arrived yet. */
   private readonly held = new Map<TopicPartition, { readonly records: readonly SinkRecord[]; readonly dueMs: number }>()
   private isWriting = false
 
@@ -91,7 +94,9 @@ class JdbcSinkTask implements SinkTask<SinkConfig> {
     for (const { offset, ...partition } of offsets) this.progress?.committed(partition, offset)
   }
 
-  /** The next task resumes after the last stored batch, and reads an unfinished key change again. */
+  /**
+   * Drops the held records. The next owner resumes after the last stored batch, and rereads any unfinished key change.
+   */
   close(partitions: readonly TopicPartition[]): readonly SinkOffset[] {
     for (const partition of partitions) this.held.delete(partition)
     return this.offsets()
@@ -111,7 +116,10 @@ class JdbcSinkTask implements SinkTask<SinkConfig> {
     }
   }
 
-  /** Of the partitions with key changes, those that are the only ones of their topics. Elsewhere the creation may be in another partition. */
+  /**
+   * Returns the partitions that have key changes and belong to single-partition topics. In other topics, the create
+   * half of a key change may be in a different partition.
+   */
   private async wholeTopics(records: readonly SinkRecord[]): Promise<ReadonlySet<TopicPartition>> {
     const sources = new Set(this.settings.deletes ? records.filter(isOldKeyHalf).map(({ source }) => source) : [])
     for (const source of sources) if ((await this.context.topic(source.topic)).partitions > 1) sources.delete(source)

@@ -1,34 +1,34 @@
-// Sources write a changed key as a delete, a tombstone and a create event, marked by headers. The sink merges them into one step, so that the row keeps
-// what the records do not have: its large values, and the rows whose foreign keys point to it.
+// Sources write a key change as a delete, a tombstone and a create event, marked by headers. The sink merges them into
+// one step. This preserves what a delete and insert would lose: large values that the records omit, and child rows that
+// reference the row.
 import { isDeepStrictEqual } from 'node:util'
 import type { SinkRecord, TopicPartition } from '@millrace/connect'
 import { type ChangeEvent, changeEvent } from './change-event.ts'
 import { isBefore, type LogPosition, parseLogPosition } from './source-position.ts'
 
-/** A record and its parsed content. */
 export interface ParsedRecord {
   readonly record: SinkRecord
   readonly event: ChangeEvent
-  /** The deletion under the former key. */
+  /** For a key change, the record that deletes the old key. */
   readonly left?: SinkRecord | undefined
-  /** It creates a row, at the same position in the source's log as the change before it. */
+  /** Whether this may be a duplicate: it creates a row at the same source log position as the previous change. */
   readonly mayBeDuplicate?: boolean
 }
 
-/** The records that one change stands for. */
+/** The records that make up one change. */
 export type ChangeRecords = Pick<ParsedRecord, 'record' | 'left'>
 
-/** Whether the record deletes a row because it gets another key. */
+/** Whether the record is the half of a key change that deletes the old key. */
 export function isOldKeyHalf({ headers }: SinkRecord): boolean {
   return headers.some(({ key }) => key === '__debezium.newkey')
 }
 
-/** Whether the record creates a row that had another key. */
+/** Whether the record is the half of a key change that creates the new key. */
 export function isNewKeyHalf({ headers }: SinkRecord): boolean {
   return headers.some(({ key }) => key === '__debezium.oldkey')
 }
 
-/** Joins the records of each key change within a partition. `whole` has the partitions that have all records of their topics. */
+/** Joins the records of each key change within a partition. `whole` lists the partitions of single-partition topics. */
 export function joinKeyChanges(
   steps: readonly ParsedRecord[],
   whole: ReadonlySet<TopicPartition>,
@@ -44,7 +44,7 @@ export function joinKeyChanges(
       isOldKeyHalf(record) && event.source === null && isDeepStrictEqual(record.key, first?.record.key)
     const isPair =
       first !== undefined && isNewKeyHalf(record) && (whole.has(record.source) || isSameChange(first, step))
-    // A source that restarted within a key change writes all of it again.
+    // A source that restarts in the middle of a key change writes all of its records again.
     const isRedelivered = first !== undefined && isOldKeyHalf(record) && isSameChange(first, step)
     if (
       isPair ||
@@ -59,7 +59,10 @@ export function joinKeyChanges(
   return joined.filter((step) => !needless.has(step))
 }
 
-/** Joins halves from different partitions, unless a record between them concerns one of the two keys. Neither may have been applied before. */
+/**
+ * Joins the halves of key changes that span two partitions, unless a record between them has the old or new key.
+ * Neither half may have been applied yet.
+ */
 export function joinAcross(steps: readonly ParsedRecord[]): readonly ParsedRecord[] {
   const deletions = Map.groupBy(
     steps.filter(({ record }) => isOldKeyHalf(record)),
@@ -103,14 +106,15 @@ export function incompleteKeyChanges(
     const halves = own.slice(own.findLastIndex((one) => !isOldKeyHalf(one)) + 1)
     const key = halves.at(-1)?.key.value
     const start = halves.findLastIndex((one) => !isDeepStrictEqual(one.key.value, key)) + 1
-    // A source may restart within a key change, and resume at an earlier one. Only together they show that the first is void.
+    // A source may restart in the middle of a key change and resume at an earlier key change. Hold back both, because
+    // only the second reveals that the first was abandoned.
     const positions = halves.map(tryParsePosition)
     const last = positions.findLast((position) => position !== null) ?? null
     return halves.slice(positions.findIndex((position, at) => at === start || isBefore(last, position)))
   })
 }
 
-/** A record that cannot be read is rejected when it is stored. */
+/** Returns null for an unparsable record, which is rejected later, when the batch is stored. */
 function tryParsePosition({ value }: SinkRecord): LogPosition | null {
   try {
     return parseLogPosition(changeEvent(value))

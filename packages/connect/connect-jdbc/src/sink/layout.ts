@@ -4,19 +4,19 @@ import { RefusedError } from '../database/database.ts'
 import type { ChangeEvent, Fields } from './change-event.ts'
 import type { SinkSettings } from './sink-config.ts'
 
-/** A column that records have, and where its value comes from. */
+/** A column that records write to, and how to get its value from a record. */
 export interface LayoutField {
   readonly name: string
-  /** Null for plain JSON. */
+  /** The field's schema, or null for schemaless JSON. */
   readonly schema: Schema | null
   readonly of: (record: SinkRecord, row: Fields | null) => unknown
 }
 
-/** The columns of records with the same schemas. Those of the primary key come first. */
+/** The columns for all records with the same schemas, primary key columns first. */
 export interface Layout {
   readonly fields: readonly LayoutField[]
   readonly keyLength: number
-  /** There is no row, only the key of one to delete. */
+  /** Whether the record is a delete, which has only a key and no row. */
   readonly isDeletion: boolean
 }
 
@@ -29,7 +29,7 @@ const MAX_SHAPES = 1_000
 /** Determines the columns of records, cached for all records of the same shape. */
 export class Layouts {
   private readonly settings: SinkSettings
-  /** By the schemas of key and value, and the topic. */
+  /** The cached layouts, keyed by key schema, value schema and topic. */
   private readonly bySchema = new WeakMap<object, Map<string, Layout>>()
   private readonly ids = new WeakMap<object, number>()
   private lastId = 0
@@ -38,7 +38,7 @@ export class Layouts {
     this.settings = settings
   }
 
-  /** Throws if the record lacks what the primary key needs. */
+  /** Returns the layout of a record. Throws if the record lacks its primary key fields. */
   of(record: SinkRecord, event: ChangeEvent): Layout {
     if (this.settings.keyMode === 'record_key' && (record.key.value ?? null) === null)
       throw new RefusedError('The record has no key, but pk.mode=record_key takes the primary key from it.')
@@ -46,7 +46,7 @@ export class Layouts {
     const known = getOrInsert(this.bySchema, ofValue, () => new Map<string, Layout>())
     const shape = `${record.topic} ${this.shapeKey(record.key)} ${event.schema === null ? fieldNames(event.row) : ''}${event.operation}`
     const layout = known.get(shape) ?? this.create(record, event)
-    // Objects with ever new fields must not fill the memory.
+    // Bound the cache, because records may keep arriving with new field names.
     if (known.size > MAX_SHAPES) known.clear()
     known.set(shape, layout)
     return layout
@@ -82,7 +82,7 @@ export class Layouts {
   }
 }
 
-/** Stands for the missing schema of plain JSON. */
+/** The cache key that stands in for the schema of schemaless JSON. */
 const PLAIN_JSON = {}
 
 type NamedSchema = Pick<LayoutField, 'name' | 'schema'>
@@ -100,7 +100,10 @@ function fieldGetter(name: string): LayoutField['of'] {
   return (_record, row) => row?.[name]
 }
 
-/** The topic is the one that the record was read from, because a transformation can give several topics one name. */
+/**
+ * Returns the key fields for topic, partition and offset. They use the record's original topic, because a
+ * transformation can map several topics to one name.
+ */
 function coordinates([topic = '', partition = '', offset = '']: readonly string[]): readonly LayoutField[] {
   return [
     { name: topic, schema: STRING, of: ({ source }) => source.topic },

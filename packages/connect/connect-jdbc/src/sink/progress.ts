@@ -1,5 +1,6 @@
-// Records are redelivered after a crash of the sink or of the source. On a table that is ahead of them, some do harm that later records do not repair: a
-// delete cascades to newer rows, a large value is lost, a constraint is violated. So the transaction that writes such a table also records its progress.
+// Records are redelivered after the sink or the source crashes. Replaying them on a table that already has newer data
+// can do permanent harm: a delete cascades to newer rows, a large value is lost, or a constraint is violated. So the
+// sink stores a checkpoint in the same transaction as the rows, and uses it to skip duplicates.
 import {
   type Schema,
   type SinkContext,
@@ -15,52 +16,52 @@ import type { ParsedRecord } from './key-changes.ts'
 import { NO_CHANGES, type RecentChanges, wasOvertaken, withChange } from './recent-changes.ts'
 import { advancePosition, isBefore, isSamePosition, type LogPosition, parseLogPosition } from './source-position.ts'
 
-/** What is stored of a partition. */
+/** How far a partition has been applied to the database. */
 interface Applied {
   readonly topicId: string
-  /** As in `TopicDescription`. */
+  /** The value of `TopicDescription.restores` when the checkpoint was written. */
   readonly restores?: number | undefined
   /** The offset after the last record. */
   readonly next: number
-  /** The greatest timestamp so far. A later record at an earlier offset is another record. */
+  /** The highest record timestamp so far. A record with an old offset but a later timestamp is new, not a duplicate. */
   readonly timestamp: number
-  /** Of the last change that was applied, with the greatest time so far. */
+  /** The source log position of the last applied change, combined with the highest change time so far. */
   readonly position: LogPosition | null
-  /** Absent if the earlier changes of the partition are unknown. */
+  /** Digests of the most recent changes. Absent if the partition's earlier changes are unknown. */
   readonly recent?: RecentChanges | undefined
-  /** The last record was a duplicate delete, whose tombstone has no position of its own. */
+  /** Whether the last record was a duplicate delete. Its tombstone has no log position, and must be skipped as well. */
   readonly skipsTombstone: boolean
 }
 
 interface Checkpoint {
-  /** Null if there is no note. */
+  /** The stored progress, or null if the partition has no checkpoint. */
   readonly applied: Applied | null
-  /** The group has committed this offset, or a later one. Only an offset reset makes the sink read before it. */
+  /** A lower bound on the group's committed offset. The sink reads below it only after an offset reset. */
   readonly committed: number
 }
 
-/** What a transaction records, with the offset of its last record in each partition. */
+/** The checkpoints that a transaction writes, each with the offset of the partition's last record. */
 export type Checkpoints = ReadonlyMap<TopicPartition, Checkpoint & { readonly offset: number }>
 
 const INT64: Schema = { type: 'int64' }
 const COLUMNS = { connector: STRING, topic: STRING, topic_partition: INT64, committed_offset: INT64, applied: STRING }
 const KEY_LENGTH = 3
 
-/** The table of `progress.table`. */
+/** Reads and writes the checkpoints in the table that `progress.table` names. */
 export class Progress {
   private readonly table: TableName
   private readonly session: Session
   private readonly context: SinkContext<unknown>
-  /** Null while the table does not exist. */
+  /** The columns of the progress table, or null while it does not exist. */
   private columns: readonly Column[] | null = null
   private isRefused = false
   private known = new WeakMap<TopicPartition, Checkpoint>()
-  /** Notes that have the ID of another topic with the same name, until `inherit` has examined them. */
+  /** Checkpoints written for a different topic with the same name. They stay here until `inherit` examines them. */
   private readonly foreign = new Map<TopicPartition, Checkpoint & { readonly applied: Applied }>()
   private readonly topics = new WeakMap<TopicPartition, TopicDescription>()
   private readonly noted = new Map<string, TopicPartition>()
   private readonly unsaved = new Map<TopicPartition, number>()
-  /** The last offsets that this task has stored itself. They go back only when the partition is truncated. */
+  /** The last offset that this task has stored for each partition. It decreases only if the partition is truncated. */
   private readonly reached = new WeakMap<TopicPartition, number>()
 
   constructor(table: TableName, session: Session, context: SinkContext<unknown>) {
@@ -69,18 +70,18 @@ export class Progress {
     this.context = context
   }
 
-  /** The table must be created before a transaction can record progress. */
+  /** Whether the progress table still has to be created. */
   get isMissing(): boolean {
     return this.columns === null && !this.isRefused
   }
 
-  /** Queries the cluster, so it runs outside the database retry loop. */
+  /** Looks up the topics of the partitions. This queries the cluster, so it runs outside the database retry loop. */
   async identify(sources: Iterable<TopicPartition>): Promise<void> {
     for (const source of sources)
       if (!this.topics.has(source)) this.topics.set(source, await this.context.topic(source.topic))
   }
 
-  /** Reads the notes of new partitions, outside of a transaction. */
+  /** Reads the checkpoints of new partitions, outside of a transaction. */
   async load(database: Database, sources: readonly TopicPartition[]): Promise<void> {
     const unknown = sources.filter((source) => !this.known.has(source))
     if (unknown.length > 0 && !this.isRefused)
@@ -90,7 +91,10 @@ export class Progress {
       })
   }
 
-  /** A note about the origin of a migrated topic is valid up to the end of the copied records. Queries the cluster. */
+  /**
+   * Adopts checkpoints that were written before a topic was migrated. They remain valid up to the end of the copied
+   * records. Queries the cluster.
+   */
   async inherit(): Promise<void> {
     for (const [source, { applied, committed }] of this.foreign) {
       const origin = await this.context.origin(source)
@@ -108,7 +112,7 @@ export class Progress {
     return sources.some((source) => (this.known.get(source)?.applied ?? null) !== null)
   }
 
-  /** After a failure it is unknown whether the last transaction was committed. */
+  /** Discards the cached checkpoints after a failure, because the last transaction may or may not have committed. */
   invalidate(): void {
     this.known = new WeakMap()
     this.foreign.clear()
@@ -121,7 +125,7 @@ export class Progress {
     const key = Object.keys(COLUMNS).slice(0, KEY_LENGTH).join()
     const sql = `CREATE TABLE IF NOT EXISTS ${tableSql(database, this.table)} (${columns.join(', ')}, PRIMARY KEY (${key}))`
     await this.unlessRefused(async () => {
-      // Another task may create it at the same time.
+      // Another task may be creating the table at the same time.
       await database.execute(sql).catch(async (error: unknown) => {
         if ((await database.target(this.table)) === null) throw error
       })
@@ -160,7 +164,7 @@ export class Progress {
     return { fresh, notes: checkpoints }
   }
 
-  /** The transaction with these notes is committed. */
+  /** Called once the transaction that wrote these checkpoints has committed. */
   confirm(checkpoints: Checkpoints): void {
     for (const [source, checkpoint] of checkpoints) {
       this.known.set(source, checkpoint)
@@ -177,12 +181,15 @@ export class Progress {
     this.requestEarlyCommit(source)
   }
 
-  /** Until a note has a committed offset, a reset looks like a crash. So the first commit, and the flush that notes it, do not wait for their interval. */
+  /**
+   * Requests a partition's first offset commit without waiting for the interval. Until a checkpoint includes a
+   * committed offset, an offset reset cannot be distinguished from a crash.
+   */
   private requestEarlyCommit(source: TopicPartition): void {
     if (this.known.get(source)?.committed === 0) this.context.requestCommit()
   }
 
-  /** Records the committed offsets, by which the next task distinguishes an offset reset from a crash. */
+  /** Saves the committed offsets, so that the next task can distinguish an offset reset from a crash. */
   async saveCommitted(): Promise<void> {
     const { table, columns } = this
     const offsets = [...this.unsaved]
@@ -197,13 +204,16 @@ export class Progress {
     }
   }
 
-  /** Whether the record was sent back from a dead letter queue that may be the one of this sink. */
+  /** Whether the record may have been sent back from this sink's dead letter queue. */
   private isDeadLetter({ headers }: SinkRecord): boolean {
     const queue = this.context.properties['errors.deadletterqueue.topic.name'] ?? ''
     return queue !== '' && headers.some(({ key }) => key === 'millrace-sent-back')
   }
 
-  /** What is still valid in a note when a record arrives: offsets may have gone back through log truncation or a reset. */
+  /**
+   * Returns the part of the checkpoint that still applies to this record. Offsets may have gone backwards after a log
+   * truncation or an offset reset.
+   */
   private previousCheckpoint({ source, offset }: SinkRecord, checkpoints: Checkpoints): Checkpoint {
     const { applied, committed: saved } = checkpoints.get(source) ?? this.known.get(source) ?? NO_CHECKPOINT
     if (offset <= (checkpoints.get(source)?.offset ?? this.reached.get(source) ?? -1)) {
@@ -215,8 +225,10 @@ export class Progress {
   }
 
   /**
-   * A commit may still be in flight: that of a stalled task, or one whose connection was lost. Its transaction has locked the note, so a write
-   * waits for it. A query would not, and cannot lock a row that is being inserted.
+   * Waits for any commit still in flight from a stalled task or a lost connection.
+   *
+   * Such a transaction holds a lock on the checkpoint row, so writing that row blocks until it ends. A query would not
+   * block, and cannot lock a row that is still being inserted.
    */
   private async awaitWriters(database: Database, columns: readonly Column[], source: TopicPartition): Promise<void> {
     const rows = [[...this.rowKey(source), 0, '']]
@@ -253,7 +265,7 @@ export class Progress {
         const checkpoint = { applied, committed: Number(committed) }
         const { topicId, restores } = this.identity(source)
         if (applied.topicId !== topicId) this.foreign.set(source, checkpoint)
-        // After a restore, other records can have the noted offsets.
+        // After a restore, offsets may be reused for different records, so discard the stored offset.
         else
           found =
             applied.restores === restores ? checkpoint : { ...checkpoint, applied: { ...applied, restores, next: 0 } }
@@ -261,7 +273,10 @@ export class Progress {
     return found
   }
 
-  /** A user without privileges on the table could run the sink in versions that had no progress table. */
+  /**
+   * Runs a step, and tolerates missing privileges on the progress table. This keeps sinks working that were set up
+   * before the table was introduced.
+   */
   private async unlessRefused(step: () => Promise<void>): Promise<void> {
     try {
       await step()
@@ -289,14 +304,15 @@ function after(
   const { record, event } = step
   if (record.offset < last.next && record.timestamp <= last.timestamp) return { applied: last, isDuplicate: true }
   const read = { ...last, next: record.offset + 1, timestamp: Math.max(last.timestamp, record.timestamp) }
-  // The log position has passed a dead letter without storing it, and remains valid for the source's own records.
+  // A dead letter was never stored, so it is not a duplicate despite its old log position. Keep the current position,
+  // which still applies to the source's own records.
   if (isDeadLetter) return { applied: read, isDuplicate: false }
   if (event.source === null && event.operation === 'delete')
     return { applied: { ...read, skipsTombstone: false }, isDuplicate: last.skipsTombstone }
   const found = parseLogPosition(event)
   if (found !== null && isBefore(found, last.position) && !wasOvertaken(last.recent, step, found))
     return { applied: { ...read, skipsTombstone: event.operation === 'delete' }, isDuplicate: true }
-  // Once a record is applied, all after it must be, also if they were before.
+  // Once a record is applied, all later records must be applied too, even those that were applied before.
   const position = advancePosition(found, last.position)
   const recent = found === null ? last.recent : withChange(last.recent, step, found)
   return { applied: { ...read, position, recent, skipsTombstone: false }, isDuplicate: false }

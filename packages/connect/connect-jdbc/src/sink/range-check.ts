@@ -3,15 +3,18 @@ import type { Column, SqlValue, WiderType } from '../database/database.ts'
 
 /** Why a column cannot hold a value. */
 export interface Overflow {
-  /** The type that holds this value; null if there is none. The database rejects it if an existing row would not fit. */
+  /**
+   * A type that can hold the value, or null if there is none. Widening fails if an existing row does not fit the new
+   * type.
+   */
   readonly wider: WiderType | null
-  /** The database would silently round or truncate the value. It rejects other values itself. */
+  /** Whether the database would silently round or truncate the value instead of rejecting it. */
   readonly isSilent: boolean
-  /** Only precision would be lost: fractional seconds, decimal places, or digits of a float. */
+  /** Whether only precision would be lost: fractional seconds, decimal places, or digits of a float. */
   readonly isRounding?: boolean
 }
 
-/** Null if the column holds all of the value. */
+/** Checks a value against its column. Returns null if the value fits without loss. */
 export type RangeCheck = (value: SqlValue) => Overflow | null
 
 /** The check for the values of a field; null where there is nothing to check. */
@@ -38,7 +41,7 @@ export function createRangeCheck(schema: Schema | null, column: Column): RangeCh
   }
 }
 
-/** No database keeps more fractional digits of a second. */
+/** The highest fractional-second precision of any supported database. */
 const MAX_SECOND_DIGITS = 6
 
 function truncation(wider: WiderType | null): Overflow {
@@ -60,7 +63,10 @@ function secondsCheck(kind: 'time' | 'timestamp' | 'instant', scale: number): Ra
   return (value) => (beyond.test(String(value)) ? rounding({ kind }) : null)
 }
 
-/** A number as its digits without leading and trailing zeros, and the number of digits before the point. Null for anything else. */
+/**
+ * Parses a number into its significant digits and the count of digits before the decimal point. Returns null if the
+ * value is not a number.
+ */
 function parseDigits(value: SqlValue): { readonly digits: string; readonly point: number } | null {
   const [, whole, fraction = '', exponent = 0] = /^[+-]?(\d*)(?:\.(\d*))?(?:e([+-]?\d+))?$/i.exec(String(value)) ?? []
   if (whole === undefined) return null
@@ -89,13 +95,16 @@ function exactCheck(schema: Schema | null, { kind, size, scale = 0 }: Column): R
   }
 }
 
-/** As floats, the last numbers of a range look like the first beyond it. 64-bit integers are left to the database, which knows whether they are signed. */
+/**
+ * Whether a value at the edge of a column's range fits, where a float comparison is too imprecise. 64-bit integers are
+ * left to the database, which knows whether the column is signed.
+ */
 function holdsAtEdge(value: SqlValue, of: { kind: string; size: number; whole: number; point: number }): boolean {
   if (of.kind === 'decimal') return of.point <= of.whole
   return of.size === 64 ? Math.abs(Number(value)) <= 2 ** 64 : Number(value) === -(2 ** (of.size - 1))
 }
 
-/** A `float32` has digits as a double that its source never had. */
+/** Returns the shortest decimal form of a `float32`, without the spurious digits that it gains as a double. */
 function shortest(value: SqlValue, schema: Schema | null): SqlValue {
   if (schema?.type !== 'float32' || typeof value !== 'number') return value
   for (let digits = 1; digits < 9; digits++)
@@ -125,7 +134,10 @@ export function isFloat(value: SqlValue, bits: number): boolean {
   return digits.length <= 100 && parseDigits(nearest.toPrecision(digits.length))?.digits === digits
 }
 
-/** A numeric column of SQLite makes an integer or a float of text, whatever size it declares. */
+/**
+ * The range check for SQLite, whose numeric columns convert text to an integer or a float regardless of their declared
+ * size.
+ */
 function sqliteNumber(value: SqlValue): Overflow | null {
   if ((typeof value !== 'string' && typeof value !== 'bigint') || isFloat(value, 64)) return null
   if (/^-?\d+$/.test(String(value))) return BigInt.asIntN(64, BigInt(value)) === BigInt(value) ? null : truncation(null)
@@ -137,7 +149,7 @@ function textCheck(max: number): RangeCheck {
     const text = String(value)
     const length = text.length > max && !(value instanceof Uint8Array) ? Array.from(text).length : 0
     if (length <= max) return null
-    // Databases silently drop trailing spaces.
+    // If only trailing spaces exceed the limit, databases drop them silently.
     return { wider: { kind: 'text', length }, isSilent: length - (text.length - text.trimEnd().length) <= max }
   }
 }

@@ -1,5 +1,5 @@
-// An earlier log position proves a duplicate only if the source never writes past a record that failed. Not every
-// worker guarantees that, so the progress of a partition also lists its last changes.
+// An old log position proves that a record is a duplicate only if the source never keeps writing after a failed record.
+// Not every worker guarantees that, so a partition's checkpoint also lists its most recent changes.
 import { crc32 } from 'node:zlib'
 import type { SinkRecord } from '@millrace/connect'
 import type { ParsedRecord } from './key-changes.ts'
@@ -18,7 +18,7 @@ export interface RecentChanges {
 export const NO_CHANGES: RecentChanges = { since: null, older: '', olderEnd: null, newer: '' }
 
 const DIGEST_LENGTH = 7
-/** Each transaction writes the digests, so they must stay small. */
+/** The size limit of one generation of digests. It is small because every transaction writes them. */
 const GENERATION_LENGTH = 100 * DIGEST_LENGTH
 
 export function withChange(

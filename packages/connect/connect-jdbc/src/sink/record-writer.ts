@@ -21,22 +21,22 @@ import { type TableChange, Tables } from './tables.ts'
 import { NeedsChange, Target } from './target.ts'
 import { WriteOrder } from './write-order.ts'
 
-/** A step that has an effect on a table. */
+/** A parsed record, with the table that it changes. */
 interface Routed extends ParsedRecord {
   readonly table: TableName
-  /** Null for a truncation. */
+  /** The record's columns, or null for a truncation. */
   readonly layout: Layout | null
 }
 
-/** The records of a transaction, and what its attempts have found out. */
+/** The records of one transaction, and what earlier attempts to store them have revealed. */
 interface Batch {
   readonly steps: readonly ParsedRecord[]
   readonly sources: readonly TopicPartition[]
   /** The table changes that were attempted, with the error if the database rejected them. */
   readonly tried: Map<string, Error | null>
-  /** The database has rejected a record. */
+  /** Whether the database has rejected a record of this batch. */
   isSuspect: boolean
-  /** A rejection has rolled back the whole transaction. */
+  /** Whether changes must be tried one by one, because a rejection rolled back the whole transaction. */
   triesSingly: boolean
 }
 
@@ -49,7 +49,7 @@ export interface WriterDeps {
 /** Carries a non-database error out of the transaction, which is rolled back. */
 class Interruption extends SetupError {}
 
-/** Aborts a transaction for a step that cannot be part of it. */
+/** Thrown to abort the transaction, so that a step can run outside of it. */
 class OutOfTransactionStep extends SetupError {
   readonly step: () => Promise<void>
 
@@ -59,7 +59,7 @@ class OutOfTransactionStep extends SetupError {
   }
 }
 
-/** Stores batches of records, each in one transaction, which rereads the definitions of its tables. */
+/** Stores each batch of records in one transaction. Every transaction rereads the definitions of its tables. */
 export class RecordWriter {
   private readonly settings: SinkSettings
   private readonly session: Session
@@ -69,7 +69,7 @@ export class RecordWriter {
   private readonly layouts: Layouts
   private readonly tables: Tables
   private readonly rounded: RoundedColumns
-  /** They must not be rejected again when their batch is retried. */
+  /** The records already reported as rejected, so that a retry of their batch does not report them again. */
   private readonly rejected = new WeakSet<SinkRecord>()
   private duplicates = 0
 
@@ -85,8 +85,10 @@ export class RecordWriter {
   }
 
   /**
-   * Records that cannot be stored are rejected. If that is not allowed, nothing of the batch is stored, so no row is duplicated after a restart. `whole` has
-   * the partitions with key changes that are the only ones of their topics.
+   * Stores a batch, and rejects the records that cannot be stored. If rejections are not tolerated, nothing is stored,
+   * so a restart duplicates no rows.
+   *
+   * `whole` lists the partitions that have key changes and belong to single-partition topics.
    */
   async store(records: readonly SinkRecord[], whole: ReadonlySet<TopicPartition>): Promise<void> {
     try {
@@ -115,7 +117,10 @@ export class RecordWriter {
     return steps
   }
 
-  /** Steps without an effect stay, because they carry the progress of the partition. */
+  /**
+   * Finds the table for each record. Records without an effect are kept, because they advance the partition's
+   * checkpoint.
+   */
   private async route(steps: readonly ParsedRecord[]): Promise<readonly ParsedRecord[]> {
     const routed: (ParsedRecord | Routed)[] = []
     for (const step of steps) {
@@ -211,7 +216,7 @@ export class RecordWriter {
     this.context.log.info({ records }, 'skipped records that were already stored')
   }
 
-  /** Until the transaction ends, nobody can alter, rename or drop these tables. */
+  /** Reads the definitions of the batch's tables. Nobody can alter, rename or drop them until the transaction ends. */
   private async describe(database: Database, { steps, tried }: Batch) {
     const { settings, rounded } = this
     const wasTried = (change: TableChange): boolean => tried.has(changeName(change))
@@ -234,7 +239,11 @@ export class RecordWriter {
     return mode === 'insert' || steps.some(({ event }) => Object.values(event.row ?? {}).some(isUnavailable))
   }
 
-  /** A table change is tried once per batch. If it fails or does not help, the records that need it are rejected. A missing table is no record's fault. */
+  /**
+   * Returns an error that aborts the transaction so that a table can be created or altered. Each table change is tried
+   * once per batch. If it fails or does not help, the records that need it are rejected, unless the table itself is
+   * missing.
+   */
   private leaveTransaction(database: Database, { tried }: Batch, { change, message }: NeedsChange): Error {
     const name = changeName(change)
     if (tried.has(name))
@@ -243,7 +252,7 @@ export class RecordWriter {
       )
     return new OutOfTransactionStep(async () => {
       const failure = await this.tables.change(database, change).catch((error: unknown) => {
-        // A table that the sink may not widen still accepts the other records.
+        // Lacking permission to widen a column is not fatal, because the table still accepts the other records.
         const errorKind = this.session.classifyError(error)
         if (errorKind !== 'refused' && (errorKind !== 'setup' || change.kind !== 'widen')) throw error
         if (change.kind !== 'create') return error as Error
@@ -253,7 +262,10 @@ export class RecordWriter {
     })
   }
 
-  /** After a process pause another task may have stored newer values. From here to the commit, the locks of the transaction keep it behind this one. */
+  /**
+   * Confirms that the task still owns its partitions: after a process pause, another task may have stored newer values.
+   * From here until the commit, the transaction's locks make any new owner wait.
+   */
   private async checkOwnership(): Promise<void> {
     await this.context.certainty().catch((cause: unknown) => {
       throw new Interruption('The task has lost its partitions.', { cause })
@@ -294,7 +306,7 @@ function isRouted(step: ParsedRecord): step is Routed {
 
 function changeName(change: TableChange): string {
   const table = plainName(change.table)
-  // A column that somebody else has changed meanwhile gets another try.
+  // Include the column's definition, so that widening is tried again if somebody else alters the column.
   if (change.kind === 'widen') return JSON.stringify([table, change.column, change.wider])
   return JSON.stringify([table, change.kind === 'add' ? change.fields.map(({ name }) => name) : null])
 }

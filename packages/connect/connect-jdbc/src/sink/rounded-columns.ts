@@ -2,7 +2,7 @@ import type { SinkContext } from '@millrace/connect'
 import type { Column, TableName } from '../database/database.ts'
 import { plainName } from '../database/table-name.ts'
 
-/** The columns in which a task has let the database round. It warns once of each. */
+/** Tracks the columns whose values the database has rounded, and warns once per column. */
 export class RoundedColumns {
   private readonly context: Pick<SinkContext<unknown>, 'log' | 'status'>
   private readonly names = new Set<string>()

@@ -103,7 +103,7 @@ export const SINK_KEYS = {
   'timestamp.precision.mode': ignored('STRING', 'times keep all their digits, up to microseconds'),
   'mssql.use.merge.holdlock': ignored('BOOLEAN', 'it is for SQL Server'),
 
-  // The keys of Debezium's connector, where their names differ.
+  // Debezium's names for the settings, where they differ.
   'connection.username': { type: 'STRING', default: null, doc: "Debezium's name for connection.user." },
   'primary.key.mode': { type: 'STRING', default: null, oneOf: KEY_MODES, doc: "Debezium's name for pk.mode." },
   'primary.key.fields': { type: 'LIST', default: [], doc: "Debezium's name for pk.fields." },
@@ -136,7 +136,7 @@ export const SINK_KEYS = {
   'dialect.sqlserver.identity.insert': ignored('BOOLEAN', 'it is for SQL Server'),
 } as const satisfies ConfigKeys
 
-/** Unsupported settings that would change what is stored where. */
+/** Unsupported settings that would affect what is stored, or where. */
 const UNSUPPORTED: Readonly<Record<string, { readonly unless: RegExp; readonly fix: string }>> = {
   'table.naming.strategy': { unless: /\.DefaultTableNamingStrategy$/, fix: 'use table.name.format' },
   'collection.naming.strategy': { unless: /\.DefaultCollectionNamingStrategy$/, fix: 'use table.name.format' },
@@ -153,7 +153,7 @@ const UNSUPPORTED: Readonly<Record<string, { readonly unless: RegExp; readonly f
 
 export type SinkConfig = ConfigOf<typeof SINK_KEYS>
 
-/** The settings of the sink, whichever names they were given. */
+/** The sink's settings, resolved from either Confluent's or Debezium's setting names. */
 export interface SinkSettings {
   readonly mode: 'insert' | 'upsert' | 'update'
   readonly keyMode: (typeof KEY_MODES)[number]
@@ -163,11 +163,14 @@ export interface SinkSettings {
   readonly rounds: boolean
   readonly progressTable: TableName | null
   readonly tableFormat: string
-  /** Debezium's connector writes the dots of a topic as underscores; with the other one they separate schema and table. */
+  /**
+   * Whether dots in a topic name become underscores, as in Debezium's connector. In Confluent's, they separate schema
+   * and table.
+   */
   readonly joinsTopic: boolean
-  /** PostgreSQL folds unquoted names to lowercase. */
+  /** Whether names are converted to lowercase, as PostgreSQL does with unquoted names. */
   readonly lowercasesNames: boolean
-  /** A database has schemas, as those of PostgreSQL have. */
+  /** Whether a database contains schemas, as in PostgreSQL. */
   readonly hasSchemas: boolean
   readonly stores: (topic: string, field: string) => boolean
   readonly creates: boolean
@@ -206,7 +209,7 @@ export function sinkSettings(config: SinkConfig, properties: Properties): SinkSe
   }
 }
 
-/** The configuration with the names of the connection that both Java connectors have. */
+/** Resolves the connection settings, accepting the names of both Confluent's and Debezium's connector. */
 export function sinkConnection(config: SinkConfig): SinkConfig {
   const user = config['connection.user'] ?? config['connection.username']
   return { ...config, 'connection.user': user, 'db.timezone': timeZone(config) }

@@ -2,18 +2,21 @@ import type { ChangeEvent, Fields } from './change-event.ts'
 
 /** The position of a change in the log of its database. The numbers are strings, because JSON would round them. */
 export interface LogPosition {
-  /** Only positions with the same origin can be compared. */
+  /** Identifies the log. Only positions with the same origin can be compared. */
   readonly origin: string
   readonly transaction: string
-  /** Each of them grows from one transaction to the next. */
+  /** The numbers that order transactions. Each increases from one transaction to the next. */
   readonly outer: readonly string[]
-  /** It grows within a transaction. */
+  /** The number that orders changes within a transaction. */
   readonly inner: string
-  /** The time of the change. A database that was restored or replaced uses positions again, but at later times. */
+  /** The time of the change. A restored or replaced database reuses positions, but with later times. */
   readonly ms: number
 }
 
-/** Null for records that do not come from the log of PostgreSQL, MySQL or MariaDB, and for truncations, which may be followed by a snapshot. */
+/**
+ * Extracts the log position from a PostgreSQL, MySQL or MariaDB change event. Returns null for other records, and for
+ * truncations, which may be followed by a snapshot.
+ */
 export function parseLogPosition({ source, isFromLog }: ChangeEvent): LogPosition | null {
   const snapshot = source?.['snapshot'] ?? false
   if (source === null || !isFromLog || (snapshot !== false && snapshot !== 'false')) return null
@@ -24,14 +27,20 @@ export function parseLogPosition({ source, isFromLog }: ChangeEvent): LogPositio
   return { ...coordinates, origin: `${table},${coordinates.origin}`, ms }
 }
 
-/** Changes of concurrent transactions are interleaved in the log, so the order is that of the commit before each. */
+/**
+ * Parses a PostgreSQL position. Concurrent transactions are interleaved in the WAL, so changes are ordered by the LSN
+ * of the preceding commit.
+ */
 function walPosition({ sequence, txId }: Fields): Omit<LogPosition, 'ms'> | null {
   const [, committed, inner] = /^\["(\d+)", ?"(\d+)"\]$/.exec(String(sequence)) ?? []
   if (committed === undefined || inner === undefined || (txId ?? null) === null) return null
   return { origin: '', transaction: String(txId), outer: [committed], inner }
 }
 
-/** After a failover the files are those of another server, so the GTID must agree. */
+/**
+ * Parses a binlog position. After a failover the file offsets belong to another server, so the GTID must confirm the
+ * order.
+ */
 function binlogPosition({ file, pos, gtid, server_id: server }: Fields): Omit<LogPosition, 'ms'> | null {
   const [, files, number] = /^(.*)\.(\d+)$/.exec(String(file)) ?? []
   if (number === undefined || !/^\d+$/.test(String(pos))) return null
@@ -48,13 +57,19 @@ function binlogPosition({ file, pos, gtid, server_id: server }: Fields): Omit<Lo
 /** The maximum clock skew: timestamps that are further ahead are treated as wrong. */
 const SKEW_MS = 60_000
 
-/** The position of a partition after a change that is not a duplicate. It keeps the greatest time so far, but none from a clock that was ahead and was reset. */
+/**
+ * Returns a partition's position after a new change. It keeps the highest time so far, unless that time came from a
+ * clock that was ahead and has been corrected.
+ */
 export function advancePosition(found: LogPosition | null, last: LogPosition | null): LogPosition | null {
   if (found === null || last === null || last.ms > Math.max(found.ms, Date.now()) + SKEW_MS) return found
   return { ...found, ms: Math.max(found.ms, last.ms) }
 }
 
-/** The rows of one statement may share a position, so it does not identify a duplicate. */
+/**
+ * Whether two positions are equal. That does not prove a duplicate, because the rows of one statement may share a
+ * position.
+ */
 export function isSamePosition(one: LogPosition | null, other: LogPosition | null): boolean {
   if (one === null || other === null) return false
   return one.origin === other.origin && one.transaction === other.transaction && one.inner === other.inner

@@ -3,10 +3,15 @@ import { type Column, RefusedError, type SqlValue } from '../database/database.t
 import { boxArray, geometryConversion, isGeometry } from './geometry.ts'
 import { dateText, dateTimeText, hasOffset, type Instant, fromEpochUnits, parseDateTime, timeText } from '../times.ts'
 
-/** Makes the value for a column. Undefined leaves the column as it is. Throws if the value does not fit. */
+/**
+ * Converts a value for a column. Returns undefined to leave the column unchanged, and throws if the value does not fit.
+ */
 export type ToSql = (value: unknown) => SqlValue | undefined
 
-/** The conversion of the values of a field. `zone` is the time zone that the database uses for timestamps without one. */
+/**
+ * Creates the conversion for a field's values. `zone` is the time zone that the database assumes for timestamps without
+ * a zone.
+ */
 export function toSql(schema: Schema | null, column: Column, { zone }: { readonly zone: string }): ToSql {
   const whole = conversion(schema, column, zone)
   const convert = column.kind === 'date' ? dayConversion(whole) : whole
@@ -29,7 +34,10 @@ function checkBoolean(value: unknown): void {
     )
 }
 
-/** A time of day that stays in the value shows that the column is too narrow. */
+/**
+ * Strips a time of midnight from values for a date column. Any other time is kept, so that the column is detected as
+ * too narrow.
+ */
 function dayConversion(convert: Convert): Convert {
   return (value) => {
     const text = convert(value)
@@ -62,21 +70,21 @@ function conversion(schema: Schema | null, column: Column, zone: string): Conver
     case 'boolean':
       return (value) => (typeof value === 'number' || typeof value === 'bigint' ? Number(value) !== 0 : simple(value))
     case 'json':
-      // A string is already JSON, as databases and Debezium deliver it.
+      // Assume that a string is already JSON text, which is how databases and Debezium deliver it.
       return (value) => (typeof value === 'string' ? value : json(value))
     default:
       return schema?.name === 'io.debezium.data.VariableScaleDecimal' ? scaledDecimal : plainConversion(column)
   }
 }
 
-/** Databases write years before 1 and after 9999 in another way than ISO 8601. */
+/** Converts ISO 8601 text to the database format, which differs for years before 1 and after 9999. */
 function isoText(text: string): string {
   const instant = /^(?:[+-]\d|0000-)/.test(text) ? parseDateTime(text) : null
   if (instant === null) return text.replace('T', ' ').replace(/Z$/, '')
   return text.includes('T') ? dateTimeText(instant) : dateText(Math.floor(instant.ms / DAY_MS))
 }
 
-/** Columns without a boolean type get `true` as text or as 1. */
+/** The default conversion. In a non-boolean column, `true` is written as text or as 1. */
 function plainConversion({ kind }: Column): Convert {
   return (value) => {
     if (typeof value !== 'boolean') return simple(value)
@@ -84,11 +92,11 @@ function plainConversion({ kind }: Column): Convert {
   }
 }
 
-/** Logical types with the time since 1970 or midnight. */
+/** A logical type that counts time since the epoch or since midnight. */
 interface TimeType {
   readonly of: 'date' | 'time' | 'timestamp'
   readonly perMs: 1 | 1_000 | 1_000_000
-  /** It is an instant, not a local date-time. */
+  /** Whether the value is an instant rather than a local date-time. */
   readonly isMoment?: boolean
 }
 
@@ -106,7 +114,7 @@ const TIMES: Readonly<Record<string, TimeType>> = {
 }
 
 function timeConversion({ of, perMs, isMoment = false }: TimeType, column: Column, zone: string): Convert {
-  // The JDBC driver for SQLite, and tables that others have created, store the bare number.
+  // Numeric columns get the raw number. SQLite's JDBC driver and some existing tables store times this way.
   if (/^(integer|decimal|float)$/.test(column.kind)) return simple
   if (of === 'date') return (value) => dateText(Number(value))
   if (of === 'time') return (value) => timeText(fromEpochUnits(value as number | bigint, perMs))
@@ -152,7 +160,7 @@ function simple(value: unknown): SqlValue {
   return json(value)
 }
 
-/** JSON has bytes as Base64. */
+/** Decodes bytes from JSON, where they are Base64 text. */
 function bytesOfJson(value: unknown): SqlValue {
   if (typeof value !== 'string') return simple(value)
   if (value.length % 4 === 0 && /^[A-Za-z0-9+/]*={0,2}$/.test(value)) return Buffer.from(value, 'base64')
@@ -162,11 +170,14 @@ function bytesOfJson(value: unknown): SqlValue {
 function arrayConversion(schema: Schema | null, column: Column, zone: string): Convert {
   const element = toSql(schema?.values ?? null, column.element as Column, { zone })
   const convert = (value: unknown): SqlValue => (Array.isArray(value) ? value.map(convert) : (element(value) ?? null))
-  // Debezium delivers arrays of other types in PostgreSQL's text format.
+  // Pass strings through: Debezium delivers some array types in PostgreSQL's text format.
   return (value) => (typeof value === 'string' ? value : convert(value))
 }
 
-/** Debezium's `Bits` are little-endian. The JDBC source writes big-endian bytes, or a signed byte for up to 8 bits. */
+/**
+ * Formats a bit string. Debezium's `Bits` are little-endian, while the JDBC source writes big-endian bytes, or a signed
+ * byte for up to 8 bits.
+ */
 function bitsText(value: unknown, schema: Schema | null): string {
   if (typeof value === 'boolean') return value ? '1' : '0'
   if (typeof value === 'string') return value
@@ -180,7 +191,10 @@ function bitsText(value: unknown, schema: Schema | null): string {
   throw new RefusedError('A column of bits cannot hold a negative number, except one of the type int8.')
 }
 
-/** Bytes do not preserve the leading zeros of a variable-length bit string. */
+/**
+ * Fits a bit string to its column. A variable-length string loses its leading zeros, because its byte encoding does not
+ * preserve them.
+ */
 function fitBits(bits: string, { size, type }: Column): string {
   if (type === 'bit varying') return bits.replace(/^0+/, '')
   if (size === undefined) return bits
@@ -189,20 +203,20 @@ function fitBits(bits: string, { size, type }: Column): string {
   return bits.padStart(size, '0').slice(-size)
 }
 
-/** Sources write the extreme 64-bit values for infinity. */
+/** Formats an interval. Sources encode infinity as the minimum or maximum 64-bit value. */
 function intervalText(micros: number | bigint, { hasInfinity }: Column): string {
   const isInfinite = hasInfinity === true && (BigInt(micros) === 2n ** 63n - 1n || BigInt(micros) === -(2n ** 63n))
   return isInfinite ? `${micros < 0 ? '-' : ''}infinity` : `${String(micros)} microseconds`
 }
 
-/** Debezium's decimal for columns with a variable scale. */
+/** Converts Debezium's `VariableScaleDecimal`. */
 function scaledDecimal(value: unknown): SqlValue {
   if (typeof value !== 'object') return simple(value)
   const { scale, value: bytes } = value as { readonly scale: number; readonly value: Uint8Array }
   return decimalText(bytes, scale)
 }
 
-/** JSON with all digits of large numbers, and bytes as Base64. */
+/** Serializes a value as JSON, keeping all digits of large numbers and encoding bytes as Base64. */
 function json(value: unknown): string {
   if (typeof value === 'bigint') return String(value)
   if (value instanceof Uint8Array) return `"${Buffer.from(value).toString('base64')}"`

@@ -11,23 +11,24 @@ import type { SinkSettings } from './sink-config.ts'
 
 /** A row for a table. Undefined values leave their columns as they are. */
 export interface Row {
-  /** Those of the primary key come first. */
+  /** The row's columns, primary key columns first. */
   readonly columns: readonly Column[]
   readonly keyLength: number
   readonly values: readonly (SqlValue | undefined)[]
 }
 
-/** What happens to the row with one key. */
+/** The pending changes for one key. */
 interface KeyChange {
-  /** It is deleted before anything else, because the records say so. */
+  /** The delete to apply before this key's writes, if the records contain one. */
   deleted: Row | null
   rows: Row[]
 }
 
 /**
- * Changes of a table that are written together. A change is left out if a later one overwrites all of it, a statement
- * names each row once, and deletes come first. A table that is sensitive to this gets a batch for each run of changes
- * of the same kind.
+ * A group of changes to one table that are written together. Overwritten changes are dropped, each row appears at most
+ * once per statement, and deletes run first.
+ *
+ * If this reordering is unsafe for a table, each run of changes of the same kind gets its own batch.
  */
 export class TableBatch {
   private readonly table: TableName
@@ -59,7 +60,7 @@ export class TableBatch {
     if (row.keyLength === 0) return void this.keyless.push(row)
     const change = this.getKeyChange(row)
     const last = change.rows.at(-1)
-    // In the mode `insert` a second row with the same key is an error, which the database reports.
+    // In `insert` mode, keep both rows, so that the database reports the duplicate key.
     if (last !== undefined && this.mode !== 'insert' && overwrites(row, last)) change.rows.pop()
     change.rows.push(row)
   }
@@ -91,7 +92,8 @@ export class TableBatch {
     const { mode } = this
     const whole = rows.filter((row) => !isPartial(row))
     const partial = rows.filter(isPartial).map(withoutUndefined)
-    // An upsert would fail if a column that it omits is NOT NULL, even where the row exists.
+    // Write partial rows as an update plus a conditional insert. An upsert that omits a NOT NULL column fails even if
+    // the row exists.
     const actions: readonly Action[] = mode === 'upsert' ? ['update', 'add'] : [mode]
     return [...this.toWrites(mode, whole), ...actions.flatMap((action) => this.toWrites(action, partial))]
   }
@@ -107,7 +109,7 @@ export class TableBatch {
     })
   }
 
-  /** Transactions of several tasks then lock rows in the same order. */
+  /** Sorts the changes by key, so that concurrent tasks lock rows in the same order. */
   private byKey(): readonly KeyChange[] {
     return Array.from(this.changes, ([key, change]) => ({ key: foldKey(key), change }))
       .toSorted((one, other) => (one.key < other.key ? -1 : one.key > other.key ? 1 : 0))
@@ -117,7 +119,7 @@ export class TableBatch {
   private getKeyChange(row: Row): KeyChange {
     const key = rowKey(row)
     const change = this.changes.get(key) ?? { deleted: null, rows: [] }
-    // The last change comes last, even among keys that only the database treats as equal.
+    // Move the entry to the end, so that the latest change wins even among keys that only the database treats as equal.
     this.changes.delete(key)
     this.changes.set(key, change)
     return change
@@ -128,20 +130,26 @@ export function rowKey({ values, keyLength }: Row): string {
   return keyLength === 1 ? keyText(values[0]) : values.slice(0, keyLength).map(keyText).join('\0')
 }
 
-/** Distinguishes key values. Bytes get a character each: as UTF-8, many that differ would be the same string. */
+/**
+ * Converts a key value to a unique string. Each byte becomes one character, because UTF-8 decoding would map different
+ * bytes to the same string.
+ */
 function keyText(value: SqlValue | undefined): string {
   if (!(value instanceof Uint8Array)) return String(value)
   return Buffer.from(value.buffer, value.byteOffset, value.length).toString('latin1')
 }
 
-/** Whether nothing of the earlier row remains, so that it makes no difference whether the database would reject it. */
+/**
+ * Whether the later row overwrites every value of the earlier row. If so, the earlier row can be dropped, even if the
+ * database would have rejected it.
+ */
 export function overwrites(later: Row, earlier: Row): boolean {
   if (earlier.columns === later.columns && !isPartial(later)) return true
   const { columns } = withoutUndefined(later)
   return withoutUndefined(earlier).columns.every((column) => columns.includes(column))
 }
 
-/** The later row, with what only the earlier one has. */
+/** Returns the later row, with its missing values filled in from the earlier row. */
 export function mergeRows(earlier: Row, later: Row): Row {
   if (earlier.columns === later.columns && !isPartial(later)) return later
   if (earlier.columns === later.columns)
@@ -174,7 +182,10 @@ function byColumns(rows: readonly Row[]): readonly (readonly [Row, readonly Row[
   return Array.from(groups.values(), (group) => [group[0] as Row, group])
 }
 
-/** Many databases treat `A`, `a` and `ä ` as the same key. Sorted next to each other, in the order of the records, the last one wins there as well. */
+/**
+ * Normalizes a key for sorting. Many databases treat `A`, `a` and `ä ` as the same key, so such keys must stay in
+ * record order for the last write to win.
+ */
 function foldKey(key: string): string {
   const small = key.toLowerCase().trimEnd()
   // oxlint-disable-next-line no-control-regex

@@ -15,7 +15,9 @@ export class TableNames {
     this.settings = settings
   }
 
-  /** Null if the format needs a change event and the record is the tombstone after a deletion. */
+  /**
+   * Returns the record's table. Returns null for a tombstone after a delete if the name format needs a change event.
+   */
   of(record: SinkRecord, source: Fields | null): TableName | null {
     const { topic } = record
     const { tableFormat, joinsTopic } = this.settings
@@ -42,7 +44,8 @@ export class TableNames {
     if (known !== undefined) return known
     const parts = splitName(this.settings.lowercasesNames ? text.toLowerCase() : text)
     const table = toTableName(parts)
-    // PostgreSQL cannot reach other databases. The first part is the prefix of a topic such as shop.public.orders.
+    // For PostgreSQL, allow a third part, as in shop.public.orders. The first part must be a topic prefix, because
+    // PostgreSQL cannot access other databases.
     if (parts.length > (this.settings.hasSchemas ? 3 : 2))
       throw new SetupError(
         `"${text}" has too many parts for the name of a table. Set table.name.format, for example to a plain name or to \${source.table}.`,

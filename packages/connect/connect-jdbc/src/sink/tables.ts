@@ -15,7 +15,7 @@ import type { Layout, LayoutField } from './layout.ts'
 import type { SinkSettings } from './sink-config.ts'
 import { toSql } from './sql-values.ts'
 
-/** What the names of types contain. The first match wins. */
+/** Patterns that map a type name to its column kind. The first match wins. */
 const KINDS: readonly (readonly [RegExp, ColumnKind])[] = [
   [/\[\]$/, 'array'],
   [/^BOOL/, 'boolean'],
@@ -33,7 +33,7 @@ const KINDS: readonly (readonly [RegExp, ColumnKind])[] = [
   [/^(?:DEC|NUM)/, 'decimal'],
 ]
 
-/** What the sink does to a table, outside of the transaction that writes rows. */
+/** A schema change that the sink makes outside of the transaction that writes rows. */
 export type TableChange = { readonly table: TableName } & (
   | { readonly kind: 'create'; readonly layout: Layout }
   | { readonly kind: 'add'; readonly fields: readonly LayoutField[] }
@@ -42,7 +42,7 @@ export type TableChange = { readonly table: TableName } & (
 
 interface ColumnOptions {
   readonly isKey?: boolean
-  /** The table has rows already. */
+  /** Whether the column is being added to an existing table, which may have rows. */
   readonly isNew?: boolean
   readonly hasDefaults: boolean
 }
@@ -94,7 +94,10 @@ export class Tables {
     }
   }
 
-  /** Another task may make the same change concurrently, and then the database rejects this one. It may also reject a default that only fits at the source. */
+  /**
+   * Runs a DDL statement, and handles two failures: another task may have made the same change concurrently, or a
+   * default from the source may be invalid in this database.
+   */
   private async run(
     database: Database,
     statement: (hasDefaults: boolean) => string,
@@ -143,7 +146,10 @@ export class Tables {
   }
 }
 
-/** Column names are case-insensitive in MySQL and SQLite. In PostgreSQL they are not, but two hardly ever differ only in case. */
+/**
+ * Finds a column by name, falling back to a case-insensitive match. MySQL and SQLite ignore case, and PostgreSQL
+ * columns hardly ever differ only in case.
+ */
 export function findColumn(columns: readonly Column[], name: string): Column | null {
   const exact = columns.find((column) => column.name === name)
   if (exact !== undefined) return exact
@@ -151,7 +157,7 @@ export function findColumn(columns: readonly Column[], name: string): Column | n
   return others.length === 0 ? (one ?? null) : null
 }
 
-/** A column that does not exist yet, as far as the value of its default depends on it. */
+/** Describes a column that does not exist yet, in just enough detail to convert its default value. */
 function newColumn(name: string, type: string): Column {
   const kind = KINDS.find(([pattern]) => pattern.test(type))?.[1] ?? 'other'
   const element = kind === 'array' ? { element: newColumn(name, type.slice(0, -2)) } : {}

@@ -10,7 +10,7 @@ import { type ToSql, toSql } from './sql-values.ts'
 import { rowKey, type Row } from './table-batch.ts'
 import { findColumn, type TableChange } from './tables.ts'
 
-/** A field of the records with its column. */
+/** A record field, paired with its table column. */
 interface BoundField {
   readonly field: LayoutField
   readonly column: Column
@@ -19,13 +19,13 @@ interface BoundField {
   readonly isKey: boolean
 }
 
-/** Without the fields of generated columns, except for those of the key. */
+/** Maps record fields to table columns. Generated columns are omitted unless they are part of the key. */
 interface Binding {
   readonly fields: readonly BoundField[]
   readonly columns: readonly Column[]
 }
 
-/** The table must be changed before it can take a record. */
+/** Thrown when a table must be created or altered before it can store a record. */
 export class NeedsChange extends Error {
   readonly change: TableChange
 
@@ -38,14 +38,14 @@ export class NeedsChange extends Error {
 export interface TargetDeps {
   readonly settings: SinkSettings
   readonly rounded: RoundedColumns
-  /** The change was tried for this batch already. */
+  /** Whether a table change was already attempted for this batch. */
   readonly wasTried: (change: TableChange) => boolean
 }
 
-/** A table as it is in one transaction. It turns records into changes of its rows. */
+/** A table as seen by one transaction. Converts records to row changes. */
 export class Target {
   private readonly table: TableName
-  /** Null if there is no such table. */
+  /** The table's columns, or null if it does not exist. */
   private readonly columns: readonly Column[] | null
   private readonly settings: SinkSettings
   private readonly deps: TargetDeps
@@ -58,7 +58,10 @@ export class Target {
     this.deps = deps
   }
 
-  /** Null for a deletion from a table that does not exist yet. A truncation has no layout. */
+  /**
+   * Converts a record to a row change. Returns null for a delete from a table that does not exist yet. `layout` is null
+   * for a truncation.
+   */
   toChange(step: ParsedRecord, layout: Layout | null): Change | null {
     const { table } = this
     const { record, event } = step
@@ -124,11 +127,15 @@ export class Target {
     return value
   }
 
-  /** Throws, unless the value is left to the database. */
+  /**
+   * Handles a value that does not fit its column. Throws to widen the column or reject the record, or returns to let
+   * the database round or reject the value.
+   */
   private widenOrRound({ field, column, isKey }: BoundField, { wider, isSilent, isRounding = false }: Overflow): void {
     const { table } = this
     const { settings, rounded, wasTried } = this.deps
-    // Rounded keys would replace or miss other rows. With a plain insert the database rejects the second one.
+    // A rounded key could overwrite or miss a row. That is safe only for plain inserts, where the database rejects a
+    // collision.
     const canRound = isRounding && (!isKey || (settings.mode === 'insert' && !settings.deletes))
     const rounds = canRound && settings.rounds
     if (rounds && rounded.has(table, column)) return
@@ -142,7 +149,7 @@ export class Target {
       )
   }
 
-  /** The key before the change, if the records have all of it and it was another one. */
+  /** Returns the row's previous key, if the key has changed and the records contain all of its columns. */
   private formerKeys({ event, left }: ParsedRecord, fields: readonly BoundField[], row: Row): readonly Row[] {
     const { before } = event
     if (left === undefined && before === null) return NONE

@@ -22,12 +22,12 @@ import { toCell, comparedColumn, isExact, losesDigits } from './compared-values.
 
 interface Target {
   readonly name: TableName
-  /** Null if the table does not exist. */
+  /** The table's columns, or null if it does not exist. */
   readonly columns: readonly Column[] | null
   key: readonly Column[] | null
-  /** The columns that records have. The table may have others. */
+  /** The columns that the records write to. The table may have more. */
   readonly written: Set<Column>
-  /** Or why records with the layout cannot be compared. */
+  /** For each layout, its column binding, or the reason why its records cannot be compared. */
   readonly bindings: WeakMap<Layout, Binding | string>
   readonly shapes: Map<string, readonly ComparedColumn[]>
 }
@@ -37,12 +37,12 @@ interface Binding {
   readonly columns: readonly ComparedColumn[]
 }
 
-/** The number of rows fetched at once, however large they are. */
+/** The number of rows per fetch, regardless of their size. */
 const FETCH_ROWS = 64
 const RANGE_ROWS = 1_000
 const RANGE_BYTES = 4 << 20
 
-/** Works out what the sink does with records, and reads its tables. */
+/** Computes the rows that the sink should have written, and reads its tables for comparison. */
 export class JdbcVerifier implements SinkVerifier {
   private readonly settings: SinkSettings
   private readonly session: Session
@@ -50,7 +50,10 @@ export class JdbcVerifier implements SinkVerifier {
   private readonly names: TableNames
   private readonly layouts: Layouts
   private readonly targets = new Map<string, Target>()
-  /** For each partition the furthest change of its source, and the table whose earlier changes are being replayed. */
+  /**
+   * For each partition, the highest source log position so far, and the table (if any) whose earlier changes are being
+   * replayed.
+   */
   private readonly partitions = new Map<string, { position: LogPosition | null; repeated: string | null }>()
 
   private constructor(settings: SinkSettings, session: Session, database: Database) {
@@ -98,7 +101,10 @@ export class JdbcVerifier implements SinkVerifier {
       })
   }
 
-  /** The sink may skip duplicates, so its table is ahead of the topic until the replay is complete. */
+  /**
+   * Returns the reason why a table cannot be compared yet, or null. While the source replays changes, the sink may skip
+   * them, so the table is ahead of the topic.
+   */
   doubtOf(table: string): string | null {
     const isReplaying = [...this.partitions.values()].some(({ repeated }) => repeated === table)
     return isReplaying ? 'the source of the topic is replaying earlier changes' : null
@@ -109,7 +115,7 @@ export class JdbcVerifier implements SinkVerifier {
   }
 
   private notePosition({ source }: SinkRecord, event: ChangeEvent, table: string): void {
-    // A tombstone belongs to the deletion before it.
+    // Ignore a tombstone, which is part of the preceding delete.
     if (event.source === null) return
     const name = `${source.topic} ${source.partition}`
     const [found, last] = [parseLogPosition(event), this.partitions.get(name)?.position ?? null]
@@ -169,7 +175,10 @@ export class JdbcVerifier implements SinkVerifier {
     return { parts, columns }
   }
 
-  /** Reads range by range where the order of the key is that of its literals, and else in one query. */
+  /**
+   * Reads a table in key ranges if its key sorts the same way as it compares with literals. Otherwise reads it in one
+   * query.
+   */
   private async *pages(
     table: TableName,
     columns: readonly Column[],
@@ -193,7 +202,10 @@ export class JdbcVerifier implements SinkVerifier {
     }
   }
 
-  /** `a >= 1 AND (a > 1 OR b > 2)`: all databases use an index for it. */
+  /**
+   * Builds the condition for rows after a key, in a form that all databases can serve from an index:
+   * `a >= 1 AND (a > 1 OR b > 2)`.
+   */
   private isAfter([column, ...rest]: readonly Column[], [value = null, ...values]: readonly ReadValue[]): string {
     if (column === undefined) return '1 = 0'
     const typed: SqlValue = column.kind === 'integer' ? BigInt(String(value)) : value
@@ -202,7 +214,10 @@ export class JdbcVerifier implements SinkVerifier {
   }
 }
 
-/** Keeps as many rows as fit into a range, but at least one. The query is read to its end, because MySQL would lose its connection. */
+/**
+ * Returns as many rows as fit in one range, and at least one. The remaining rows are still read, because stopping early
+ * would close a MySQL connection.
+ */
 async function firstRows(
   pages: ReturnType<Database['read']>,
 ): Promise<{ readonly page: readonly (readonly ReadValue[])[]; readonly isTruncated: boolean }> {
@@ -222,7 +237,10 @@ function estimateSize(value: ReadValue): number {
   return value.reduce<number>((sum, one) => sum + estimateSize(one), 0)
 }
 
-/** MySQL orders an ENUM by its numbers and compares it as text. It has the type `text`, and is never loose. */
+/**
+ * Whether a column sorts the same way as it compares. A MySQL ENUM does not: it sorts by number but compares as text.
+ * It appears here as type `text` without `isLoose`.
+ */
 function isOrdered({ kind, type, isLoose }: Column): boolean {
   return kind === 'integer' || type === 'uuid' || (kind === 'text' && (isLoose === true || type !== 'text'))
 }

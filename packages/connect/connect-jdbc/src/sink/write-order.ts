@@ -21,18 +21,18 @@ export interface RowChange {
 interface TableOrder {
   readonly table: TableName
   readonly isOrdered: boolean
-  /** Its changes may depend on those of other tables. */
+  /** Whether the table's changes may depend on changes to other tables. */
   readonly isLinked: boolean
   /** The columns that foreign keys point to. */
   readonly referenced: readonly string[]
-  /** It is greater than that of each parent. */
+  /** The table's position in the write order, which is always after its parent tables. */
   readonly rank: number
 }
 
 /** Turns the changes of a transaction into as few statements as the constraints of its tables allow. */
 export class WriteOrder {
   private readonly tables = new Map<TableName, TableOrder>()
-  /** No change may pass any other. */
+  /** Whether all changes must keep their original order. */
   private readonly isStrict: boolean
 
   constructor(constraints: ReadonlyMap<TableName, Constraints>) {
@@ -40,7 +40,7 @@ export class WriteOrder {
     const references = all.flatMap((one) => one.references)
     const sorted = parentsFirst([...constraints.keys()], references)
     this.isStrict = sorted === null || all.some(({ hasUnknownEffects }) => hasUnknownEffects)
-    // The names of several topics can lead to one table.
+    // Several topics can map to the same table.
     const byName = new Map<string, TableOrder>()
     for (const [table, own] of constraints) {
       const referenced = references

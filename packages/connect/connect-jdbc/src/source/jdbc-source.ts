@@ -49,11 +49,11 @@ class JdbcSourceTask implements SourceTask<SourceConfig> {
   private schedule: readonly ScheduledReader[] = []
   private open: AsyncGenerator<readonly (SourceRecord | SourcePosition)[]> | null = null
   private current: TableReader | null = null
-  /** When to look for new tables. Only the first task does so, and not with a query. */
+  /** When to check for new tables next. Only the first task checks, and never in query mode. */
   private tablesDueMs = Infinity
   /** The status text about configured tables that do not exist; null before the first check. */
   private missing: string | null = null
-  /** Where tables begin that have no offset yet. */
+  /** The start positions of the tables that have no stored offset yet. */
   private starts: readonly SourcePosition[] = []
 
   async start(context: SourceContext<SourceConfig>): Promise<void> {
@@ -101,12 +101,12 @@ class JdbcSourceTask implements SourceTask<SourceConfig> {
 
   async stop(): Promise<void> {
     const ended = this.open?.return(undefined).catch(() => undefined)
-    // A running query is aborted with its connection.
+    // Closing the connection aborts any running query.
     await this.session?.close()
     await ended
   }
 
-  /** Whether a migration ran between reading the columns and the query. */
+  /** Whether a schema migration ran after the columns were read and before the query. */
   private async hasChanged(): Promise<boolean> {
     const { session, current } = this
     if (session === null || current === null) return false
@@ -137,7 +137,7 @@ class JdbcSourceTask implements SourceTask<SourceConfig> {
     if (this.open === null) this.context.log.warn({ table: next.reader.name }, 'table no longer exists')
   }
 
-  /** The worker redistributes the tables, and restarts the tasks if the tables have changed. */
+  /** Asks the worker to reassign the tables. The worker restarts the tasks if the set of tables has changed. */
   private checkForTables(): void {
     const { config } = this.context
     if (Date.now() < this.tablesDueMs) return
@@ -146,7 +146,7 @@ class JdbcSourceTask implements SourceTask<SourceConfig> {
     this.context.requestTaskConfigs()
   }
 
-  /** Only the first task reports it. */
+  /** Returns the status text for configured tables that do not exist. Only the first task reports them. */
   private async findMissing(): Promise<string> {
     const { config, task } = this.context
     return task === 0 && config.query === '' ? missingTables(await (this.session as Session).open(), config) : ''
@@ -163,7 +163,7 @@ class JdbcSourceTask implements SourceTask<SourceConfig> {
 
   private async check(): Promise<void> {
     const { config } = this.context
-    // Databases do not report whether a column of a query is nullable.
+    // Skip the check for a custom query, because databases do not report whether its columns are nullable.
     if (!config['validate.non.null'] || config.query !== '') return
     const database = await (this.session as Session).open()
     for (const { reader } of this.schedule) {

@@ -1,24 +1,25 @@
-// A position is valid only in the table in which it was reached, or in a copy of it. A new identity triggers a check, and a few rows show which case applies:
-// online schema changes, restores and VACUUM FULL give the same rows another identity.
+// A read position is valid only for the table that it came from, or a copy of that table. A changed table identity is
+// not conclusive, because online schema changes, restores and VACUUM FULL change it too. So the source remembers a few
+// rows (landmarks), and looks for them when the identity changes.
 import { hash } from 'node:crypto'
 import type { SourceMap } from '@millrace/connect'
 import type { Column, ReadValue } from '../database/database.ts'
 
-/** A row that was read. */
+/** A row that was read, remembered in order to recognize its table later. */
 export interface Landmark {
-  /** Its number and time, as the database has written them. */
+  /** The row's incrementing value and timestamp, in the database's text format. */
   readonly number: string | null
   readonly time: string | null
-  /** A hash of the name and one of the value, for each column. */
+  /** A hash of each column's name and a hash of its value. */
   readonly digest: string
 }
 
-/** What is known of the table in which a position was reached. */
+/** The identity and sample rows of the table that a position belongs to. */
 export interface Landmarks {
   readonly identity: string | null
   readonly first: Landmark | null
   readonly last: Landmark | null
-  /** Some rows before the last one, the latest first. */
+  /** A few rows before the last row read, newest first. */
   readonly earlier: readonly Landmark[]
 }
 
@@ -38,7 +39,7 @@ export function rowDigest(columns: readonly Column[], values: readonly ReadValue
   return parts.join(' ')
 }
 
-/** Whether the columns that both rows have are equal. */
+/** Whether two row digests agree on all columns that they have in common. */
 export function isSameRow(digest: string, other: string): boolean {
   const parts = new Set(digest.split(' '))
   const names = new Set(Array.from(parts, (part) => part.slice(0, NAME_LENGTH)))
@@ -46,12 +47,12 @@ export function isSameRow(digest: string, other: string): boolean {
   return shared.length > 0 && shared.every((part) => parts.has(part))
 }
 
-/** The part of an offset that the Java connector and earlier versions do not have, and ignore. */
+/** Returns the offset field that stores the landmarks. The Java connector and earlier versions ignore it. */
 export function landmarksOffset(landmarks: Landmarks): SourceMap {
   return landmarks.last === null ? {} : { landmarks: JSON.stringify(landmarks) }
 }
 
-/** Throws if the offset has something else under their name. */
+/** Parses the `landmarks` field of an offset. Throws if it is malformed. */
 export function parseLandmarks({ landmarks }: SourceMap): Landmarks {
   if (landmarks === undefined || landmarks === null) return NO_LANDMARKS
   try {

@@ -7,7 +7,10 @@ export interface OffsetColumns {
   readonly times: readonly Column[]
 }
 
-/** Finds the columns of the mode. Throws if they are missing, or may be null although that is not allowed. */
+/**
+ * Finds the incrementing and timestamp columns that `mode` requires. Throws if they are missing, or nullable when that
+ * is not allowed.
+ */
 export function findOffsetColumns(columns: readonly Column[], config: SourceConfig, table: string): OffsetColumns {
   const named = (name: string, key: string): Column => {
     const found =
@@ -32,7 +35,7 @@ function incrementingColumn(
   const column = name === '' ? columns.find(({ isAutomatic }) => isAutomatic) : named(name, 'incrementing.column.name')
   if (column === undefined)
     throw new Error(`${table} has no auto-increment column. Name one in incrementing.column.name.`)
-  // SQLite does not know the types of expressions.
+  // Accept an empty type, because SQLite does not know the types of expressions.
   if (column.kind !== 'integer' && column.kind !== 'decimal' && column.type !== '')
     throw new Error(
       `The column ${column.name} of ${table} has the type ${column.type}, but incrementing columns must be integers.`,
@@ -40,7 +43,7 @@ function incrementingColumn(
   return column
 }
 
-/** Throws if rows could be missed because a column of the mode is null. */
+/** Throws if rows could be missed because an incrementing or timestamp column is nullable. */
 export function checkNotNull({ number, times }: OffsetColumns, table: string): void {
   const problem = (name: string): Error =>
     new Error(

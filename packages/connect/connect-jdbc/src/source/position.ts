@@ -5,9 +5,9 @@ import type { Instant } from '../times.ts'
 import { type Landmarks, parseLandmarks } from './landmarks.ts'
 import type { SourceConfig } from './source-config.ts'
 
-/** How far a table was read: up to a number, a time, or both. */
+/** How far a table has been read: up to an incrementing value, a timestamp, or both. */
 export interface Position {
-  /** The greatest number, in the digits of the database. */
+  /** The highest incrementing value read, in the database's text format. */
   readonly number: string | null
   readonly time: Instant | null
 }
@@ -48,7 +48,7 @@ export function parsePosition(offset: SourceMap): Position {
   return { number, time: { ms: Number(timestamp), nanos: Number(nanos ?? 0) % 1e6 } }
 }
 
-/** Throws if a user sets a position in another format than the connector writes. */
+/** Throws if a user-supplied offset is not in the connector's format. */
 export function checkPosition({
   sourcePartition,
   sourceOffset,
@@ -69,7 +69,10 @@ export function checkPosition({
     )
 }
 
-/** The last committed position. Older versions of the Java connector omitted the schema. */
+/**
+ * Returns the last committed position. Also tries the table name without its schema, as older Java connectors stored
+ * it.
+ */
 export async function committedPosition(
   { offset }: Pick<SourceContext<SourceConfig>, 'offset'>,
   selection: Selection,
@@ -79,7 +82,7 @@ export async function committedPosition(
     : [toSourcePartition(selection, false)]
   for (const partition of partitions) {
     const found = await offset(partition)
-    // An empty offset is the beginning of a table, except in the partitions that the mode `bulk` writes.
+    // An empty offset means the start of the table, unless `bulk` mode wrote it.
     if (found !== null && (Object.keys(found).length > 0 || 'protocol' in partition))
       return { position: parsePosition(found), landmarks: parseLandmarks(found) }
   }

@@ -7,7 +7,10 @@ import type { SourceConfig } from './source-config.ts'
 /** Converts the rows of a table or query to record values. */
 export type RowSchema = (row: readonly ReadValue[]) => Data
 
-/** `name` is that of the struct: the table. A row whose values do not fit the usual schema gets its own. */
+/**
+ * Creates the row converter for a table. `name` is the table name, and becomes the struct name. A row whose values do
+ * not fit the usual schema gets a wider schema.
+ */
 export function rowSchema(name: string | null, columns: readonly Column[], config: SourceConfig): RowSchema {
   const conversions = columns.map((column) => conversion(column, config))
   const usual = buildStruct(name, columns, conversions)
@@ -52,7 +55,7 @@ function columnSchema({ isOptional }: Column, given: Conversion): Schema {
 type Conversion = Pick<Schema, 'name' | 'version' | 'parameters' | 'values'> & {
   readonly type: SchemaType
   readonly decode: (value: NonNullable<ReadValue>) => unknown
-  /** For values that do not fit the type. */
+  /** The fallback conversion for values that do not fit the type. */
   readonly larger?: Larger
 }
 
@@ -115,14 +118,14 @@ const UNSIGNED: Larger = {
   },
 }
 
-/** What fits into 64 bits for certain. */
+/** The number of decimal digits that always fit in 64 bits. */
 const MAX_DIGITS = 18
 
 function decimalConversion({ size, scale }: Column, config: SourceConfig): Conversion {
   const older = config['numeric.precision.mapping'] ? 'precision_only' : 'none'
   const mapping = config['numeric.mapping'] ?? older
   if (mapping === 'best_fit_eager_double' && scale !== 0) return FLOAT64
-  // The column has a variable scale, which a Kafka Connect decimal cannot have.
+  // Use text for a column with a variable scale, which a Kafka Connect decimal cannot represent.
   if (size === undefined || scale === undefined) return TEXT
   if (mapping !== 'none' && scale === 0 && size <= MAX_DIGITS)
     return { type: size > 9 ? 'int64' : size > 4 ? 'int32' : size > 2 ? 'int16' : 'int8', decode: integer }
@@ -145,12 +148,12 @@ function bitsConversion({ size = 0 }: Column): Conversion {
 
 const MAX_INT32 = 2 ** 31 - 1
 
-/** Days since 1970. PostgreSQL's infinity becomes the last day, which the sink writes as infinity again. */
+/** Returns days since the epoch. PostgreSQL's infinity becomes the maximum value, which the sink converts back. */
 function toEpochDays({ ms }: Instant): number {
   return Math.min(Math.max(Math.floor(ms / 86_400_000), -MAX_INT32), MAX_INT32)
 }
 
-/** Milliseconds since midnight. MySQL also has negative times, and longer ones than a day. */
+/** Returns milliseconds since midnight. In MySQL, the result can be negative or exceed one day. */
 function timeOfDay(value: ReadValue): number {
   const [, sign, hours, minutes, seconds = 0, fraction = ''] =
     /^(-?)(\d+):(\d\d)(?::(\d\d)(?:\.(\d+))?)?/.exec(String(value)) ?? []
@@ -158,7 +161,7 @@ function timeOfDay(value: ReadValue): number {
   return (sign === '-' ? -1 : 1) * (ms + Number(fraction.padEnd(3, '0').slice(0, 3)))
 }
 
-/** MySQL's TIME has up to 838 hours, but an int32 holds the milliseconds of only 596. */
+/** MySQL's TIME reaches 838 hours, but milliseconds in an int32 reach only 596 hours. */
 const LONG_TIME: Larger = {
   isNeeded: (value) => /^-?\d{3}:/.test(value) && Math.abs(timeOfDay(value)) > MAX_INT32,
   conversion: {
@@ -169,7 +172,10 @@ const LONG_TIME: Larger = {
   },
 }
 
-/** SQLite also has milliseconds as a number. MySQL has days that do not exist, such as 0000-00-00: they become the first day of 1970. */
+/**
+ * Parses a timestamp, which SQLite may also return as epoch milliseconds. Invalid MySQL dates, such as 0000-00-00,
+ * become 1970-01-01.
+ */
 export function toInstant(value: ReadValue, zone: string): Instant {
   const text = String(value)
   return /^-?\d+$/.test(text) ? { ms: Number(text), nanos: 0 } : (parseDateTime(text, zone) ?? { ms: 0, nanos: 0 })

@@ -147,7 +147,7 @@ export const SOURCE_KEYS = {
   'table.monitoring.startup.polling.limit.ms': ignored('LONG', 'the tables are known before tasks start'),
 } as const satisfies ConfigKeys
 
-/** What a task gets besides the settings of the connector: the names of its tables, as the Java connector writes them. */
+/** The task property that lists the task's tables, in the Java connector's format. */
 export const TABLES = 'tables'
 
 export type SourceConfig = ConfigOf<typeof SOURCE_KEYS>
@@ -187,7 +187,7 @@ export function sourceProblems(config: SourceConfig, properties: Properties): re
   return problems
 }
 
-/** Null if it is not a regular expression. */
+/** Compiles a case-insensitive pattern that must match the whole name. Returns null if it is invalid. */
 export function tryParseRegex(text: string): RegExp | null {
   try {
     return new RegExp(`^(?:${text})$`, 'i')

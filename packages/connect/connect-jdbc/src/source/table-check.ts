@@ -1,14 +1,14 @@
 import { type Landmark, type Landmarks, NO_LANDMARKS } from './landmarks.ts'
 
-/** Finds rows by the columns of the mode. */
+/** Looks up rows by their incrementing and timestamp columns. */
 export interface RowFinder {
-  /** The first or the last row, of all or of those up to the position, after skipping some. */
+  /** Returns the first or last row of the table, or of the part already read, after skipping `skipped` rows. */
   edge(end: 'first' | 'last', among: 'all' | 'read', skipped?: number): Promise<Landmark | null>
   /** Whether the table has this row, unchanged. */
   has(landmark: Landmark): Promise<boolean>
 }
 
-/** Where reading resumes: at the position, at the beginning, or after the last of the landmarks. */
+/** Where reading resumes: at the stored position, at the start of the table, or after the last landmark. */
 export interface Verdict {
   readonly goOn: 'position' | 'beginning' | 'landmark'
   readonly landmarks: Landmarks
@@ -17,16 +17,19 @@ export interface Verdict {
 export interface CheckContext {
   readonly identity: string | null
   readonly rows: RowFinder
-  /** The position is only a number. */
+  /** Whether the position is an incrementing value only, without a timestamp. */
   readonly isCounted: boolean
-  /** The landmarks as the table had them before its identity was read; null if they were not looked up. */
+  /** Fresh landmarks, looked up before the table's identity was read. Null if the lookup was skipped. */
   readonly current: Landmarks | null
 }
 
-/** How far the earlier landmarks are from the last one. The newest rows are the ones that change most. */
+/**
+ * How many rows before the last row the other landmarks lie. They are spread out because the newest rows change most
+ * often.
+ */
 const DISTANCES = [1, 16, 256]
 
-/** The landmarks of the rows up to the position, as they are now. Rows change after they were read. */
+/** Looks up fresh landmarks among the rows already read, because those rows may have been updated since. */
 export async function currentLandmarks(rows: RowFinder): Promise<Landmarks> {
   const last = await rows.edge('last', 'read')
   if (last === null) return NO_LANDMARKS
@@ -39,18 +42,21 @@ export async function currentLandmarks(rows: RowFinder): Promise<Landmarks> {
   return { identity: null, first: (await rows.edge('first', 'read')) ?? last, last, earlier }
 }
 
-/** The landmarks after two more rows were read. */
+/** Updates the landmarks with the last two rows that were read. */
 export function landmarksAfter(landmarks: Landmarks, before: Landmark | null, last: Landmark): Landmarks {
   const earlier = before === null ? landmarks.earlier : [before, ...landmarks.earlier.slice(1 - DISTANCES.length)]
   return { ...landmarks, first: landmarks.first ?? last, last, earlier }
 }
 
-/** Checks whether the position is valid in the table that currently has the name. If in doubt, rows are read again. */
+/**
+ * Checks whether the position is still valid, in case the table was replaced or emptied. If in doubt, rows are read
+ * again.
+ */
 export async function checkTable(landmarks: Landmarks, checked: CheckContext): Promise<Verdict> {
   const { identity, rows, isCounted, current } = checked
   const { first, last, earlier } = landmarks
   const valid: Verdict = { goOn: 'position', landmarks: { ...(current?.last ? current : landmarks), identity } }
-  // A position without landmarks applies to the current table.
+  // Without landmarks there is nothing to compare, so assume that the position is valid.
   if (first === null || last === null) return valid
   const fromStart: Verdict = { goOn: 'beginning', landmarks: { ...NO_LANDMARKS, identity } }
   const behind = (row: Landmark): Verdict => ({
@@ -65,7 +71,8 @@ export async function checkTable(landmarks: Landmarks, checked: CheckContext): P
   const highest = isCounted ? await rows.edge('last', 'all') : last
   if (highest === null) return fromStart
   if (wholeOf(highest) >= wholeOf(last)) return valid
-  // The last rows are gone, and their numbers may be used again. If the table begins as low with other rows, it was emptied.
+  // The last rows were deleted, so their incrementing values may be reused. If different rows now have the lowest
+  // values too, the table was emptied and refilled.
   const lowest = await rows.edge('first', 'all')
   const isRefilled = wholeOf(lowest) <= wholeOf(first) && (await firstUnchanged([first, ...earlier], rows)) === null
   return isRefilled ? fromStart : behind(highest)

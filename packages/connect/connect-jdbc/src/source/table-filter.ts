@@ -16,7 +16,7 @@ export async function selectTables(database: Database, config: SourceConfig): Pr
   return chosen
 }
 
-/** The end of a status: which entries of the lists match none of the tables. Empty if all do. */
+/** Returns a status suffix with the filter entries that match no table. Empty if all of them match. */
 export async function missingTables(database: Database, config: SourceConfig): Promise<string> {
   if ([...EXACT_LISTS, ...PATTERN_LISTS].every((key) => config[key].length === 0)) return ''
   const tables = await listTables(database, config)
@@ -67,7 +67,7 @@ function likePattern(pattern: string): RegExp {
   return new RegExp(`^${text}$`)
 }
 
-/** Distributes the tables among tasks. There is always one task, which checks for new tables. */
+/** Distributes the tables among tasks. There is always at least one task, so that new tables are detected. */
 export function taskTables(database: Database, tables: readonly TableName[], max: number): readonly Properties[] {
   const count = Math.max(Math.min(tables.length, max), 1)
   return Array.from({ length: count }, (_, task) => {
@@ -79,7 +79,7 @@ export function taskTables(database: Database, tables: readonly TableName[], max
   })
 }
 
-/** Parses the names. A comma in a quoted name is not a separator. */
+/** Parses a task's comma-separated table names. A comma inside quotes is not a separator. */
 export function tablesOfTask(properties: Properties): readonly TableName[] {
   const names = (properties[TABLES] ?? '').match(/(?:"(?:[^"]|"")*"|`(?:[^`]|``)*`|[^,"`])+/g) ?? []
   return names.map((text) => toTableName(splitName(text)))

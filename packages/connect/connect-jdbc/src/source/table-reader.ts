@@ -18,14 +18,14 @@ import { type RowSchema, toInstant, rowSchema } from './row-schema.ts'
 import { isTimestampMode, type SourceConfig } from './source-config.ts'
 import { checkTable, currentLandmarks, landmarksAfter, type RowFinder, type Verdict } from './table-check.ts'
 
-/** A row with what its position depends on, as the database has written it. */
+/** A row, with its incrementing value and timestamp in the database's text format. */
 interface Row {
   readonly values: readonly ReadValue[]
   readonly number: string | null
   readonly time: string | null
 }
 
-/** A table as one query finds it. */
+/** A table's structure at the time of one query. */
 interface Version {
   readonly columns: readonly Column[]
   readonly offsetColumns: OffsetColumns
@@ -35,7 +35,7 @@ const SLOW_LOOKUP_MS = 1_000
 /** The backoff after a slow lookup, in multiples of its duration. */
 const SLOW_LOOKUP_BACKOFF_FACTOR = 50
 const HINT_INTERVAL_MS = 60_000
-/** More than the clock skew between machines, and less than the difference between time zones. */
+/** How far in the future a timestamp must be to suggest a wrong time zone rather than clock skew. */
 const CLOCK_DIFFERENCE_MS = 10 * 60_000
 
 /** Polls a table or query for new rows. */
@@ -45,9 +45,9 @@ export class TableReader {
   private readonly context: SourceContext<SourceConfig>
   private position: Position
   private landmarks!: Landmarks
-  /** The landmarks as offsets have them, which many records share. */
+  /** The landmarks in offset format, cached because many records share them. */
   private landmarksOffset: SourceMap = {}
-  /** What the last query has found; null while that is not known. */
+  /** The table's columns and identity at the last query, or null while they are unknown. */
   private seen: { readonly columns: readonly Column[]; readonly identity: string | null } | null = null
   private lookUpDueMs = 0
   private hintDueMs = 0
@@ -65,7 +65,10 @@ export class TableReader {
     return isTable(this.selection) ? plainName(this.selection) : 'the query'
   }
 
-  /** The new rows, as records. If it ends early, the next call resumes after the records that were returned. Null if there is no such table. */
+  /**
+   * Returns the new rows as records, or null if the table does not exist. If iteration stops early, the next call
+   * resumes after the last returned record.
+   */
   async read(database: Database): Promise<AsyncGenerator<readonly (SourceRecord | SourcePosition)[]> | null> {
     const { selection } = this
     this.seen = null
@@ -84,13 +87,14 @@ export class TableReader {
   async hasChanged(database: Database): Promise<boolean> {
     const { selection, seen } = this
     if (seen === null) return false
-    // The identity comes last: a table that was missing then has none, and must not get the columns of its successor.
+    // Read the identity last. Otherwise a missing table's null identity could be paired with the columns of its
+    // replacement.
     const columns = await database.describe(selection)
     const identity = isTable(selection) ? await database.identity(selection) : null
     return !isDeepStrictEqual(seen, { columns, identity })
   }
 
-  /** Why rows may not be read although they are there; null if nothing seems wrong. */
+  /** A hint that explains why existing rows may not be read, or null if nothing seems wrong. */
   get hint(): string | null {
     return this.lastHint
   }
@@ -104,7 +108,7 @@ export class TableReader {
     return { ...toOffset(this.position), ...this.landmarksOffset }
   }
 
-  /** A query has no identity, and the mode `bulk` no position. */
+  /** Landmarks apply neither to a query, which has no identity, nor to `bulk` mode, which has no position. */
   private get hasLandmarks(): boolean {
     return isTable(this.selection) && this.config.mode !== 'bulk'
   }
@@ -114,13 +118,13 @@ export class TableReader {
     this.landmarksOffset = landmarksOffset(landmarks)
   }
 
-  /** Moves the position back if it is not valid in this table. Returns the offset if that has changed. */
+  /** Rewinds the position if it is not valid for the current table. Returns the offset if it has changed. */
   private async check(database: Database, version: Version): Promise<readonly SourcePosition[]> {
     const { selection, hasLandmarks } = this
     const { columns, offsetColumns } = version
     const rows = this.finder(database, version)
     const current = hasLandmarks ? await this.lookUp(rows) : null
-    // Only now, because the queries before have waited for a migration that holds the table.
+    // Read the identity only now, after the queries above have waited for any migration that locks the table.
     const identity = isTable(selection) ? await database.identity(selection) : null
     this.seen = { columns, identity }
     if (!hasLandmarks) return []
@@ -131,8 +135,8 @@ export class TableReader {
   }
 
   /**
-   * The table may be replaced between the check and the query, and the rows of the query are then landmarks of the new table.
-   * So the landmarks from before the query decide. Returns whether the position was moved back.
+   * Checks the position again, in case the table was replaced between the check and the query. It uses the landmarks
+   * from before the query, because newer ones may come from the new table. Returns whether the position was rewound.
    */
   private async recheck(database: Database, version: Version, checked: Landmarks): Promise<boolean> {
     if (!this.hasLandmarks || !isTable(this.selection)) return false
@@ -162,7 +166,7 @@ export class TableReader {
     }
   }
 
-  /** Without an index this reads the whole table several times, so it is then done less often. */
+  /** Looks up fresh landmarks. Without an index this scans the table several times, so slow lookups run less often. */
   private async lookUp(rows: RowFinder): Promise<Landmarks | null> {
     const startMs = performance.now()
     if (startMs < this.lookUpDueMs) return null
@@ -178,7 +182,7 @@ export class TableReader {
       const landmark = (values: readonly ReadValue[]): Landmark =>
         toLandmark(toRow(values, columns.length, offsetColumns), columns)
       let found: Landmark | null = null
-      // Aborting a query would close a connection to MySQL.
+      // Read all pages, because aborting a query would close a MySQL connection.
       for await (const page of database.read({ sql: `${select} ${rest}`, columns, pageRows: 100 }))
         found ??= page.map(landmark).find(isWanted) ?? null
       return found
@@ -203,7 +207,10 @@ export class TableReader {
     }
   }
 
-  /** Rows with a timestamp far in the future wait until it has passed. Usually the column holds local times. */
+  /**
+   * Sets a hint if rows have future timestamps, because they are not read until that time. The usual cause is a column
+   * that holds local times.
+   */
   private async lookAhead(database: Database, time: string, offsetColumns: OffsetColumns): Promise<void> {
     if (Date.now() < this.hintDueMs) return
     this.hintDueMs = Date.now() + HINT_INTERVAL_MS
@@ -230,15 +237,15 @@ export class TableReader {
     if (moved.length > 0) yield moved
     const checked = this.landmarks
     const zone = comparisonZone(offsetColumns, this.config)
-    /** Only the next row shows whether a row is the last one with its timestamp. */
+    /** Each row is held back until the next row shows whether it was the last one with its timestamp. */
     let held: Row | null = null
-    /** The row at the position. */
+    /** The row at the current position. */
     let passed: Row | null = null
     const released = (next: Row | null, at = 0): readonly (SourceRecord | SourcePosition)[] => {
       const row = held
       held = next
       if (row === null) return []
-      // A digest of every row would cost too much: those at the end of each page are enough.
+      // Take landmarks only at page boundaries, because hashing every row would be too slow.
       if (this.hasLandmarks && (at === 0 || this.landmarks.first === null))
         this.mark(landmarksAfter(this.landmarks, passed && toLandmark(passed, columns), toLandmark(row, columns)))
       // Rows that share a timestamp are read again together, unless an incrementing column distinguishes them.
@@ -256,7 +263,10 @@ export class TableReader {
     yield isMovedBack ? [this.start] : this.atomically(() => released(null))
   }
 
-  /** The position moves only past rows that are returned. An error of the conversion is not one of the connection. */
+  /**
+   * Runs a conversion, and restores the position if it fails, so that no row is skipped. The error is wrapped so that
+   * it is not mistaken for a connection error.
+   */
   private atomically<T>(convert: () => T): T {
     const { position, landmarks } = this
     try {
@@ -268,7 +278,7 @@ export class TableReader {
     }
   }
 
-  /** Only the position, if the row is skipped. */
+  /** Converts a row to a record. For a skipped row, returns only the position. */
   private record(toData: RowSchema, { values }: Row): SourceRecord | SourcePosition {
     const { mode, 'topic.prefix': prefix } = this.config
     const topic = isTable(this.selection) ? prefix + this.selection.name : prefix
@@ -299,7 +309,10 @@ export class TableReader {
     ].join(' ')
   }
 
-  /** Excludes rows whose timestamp has not passed yet at the precision of the column: others may still get the same timestamp. */
+  /**
+   * Returns the condition that excludes rows that are too recent. Until a timestamp has passed at the column's
+   * precision, new rows can still get the same timestamp.
+   */
   private async lateRows(
     database: Database,
     time: string | null,
@@ -327,7 +340,7 @@ export class TableReader {
 
 const TEXT: Column = { name: '', kind: 'text', type: 'text', isOptional: true, isAutomatic: false }
 
-/** The SQL for the columns of the mode, and a query for all rows, which has them after the other columns. */
+/** Builds the SQL expressions for the offset columns, and a SELECT that returns them after the table's columns. */
 function buildExpressions(database: Database, selection: Selection, { columns, offsetColumns }: Version) {
   const number = offsetColumns.number === null ? null : database.quote(offsetColumns.number.name)
   const times = offsetColumns.times.map((column) => database.timeExpression(column))

@@ -1,4 +1,4 @@
-// A model of a source table whose constraints notice every wrong order, and the records of its changes.
+// A model of a source table and its change records. Its constraints expose any changes that are applied out of order.
 import { NOTHING, type RecordToPut } from '@millrace/connect'
 import type { Draw } from '../../../connect/test/draw.ts'
 import { INT32, keyed, struct, TEXT } from './place.ts'
@@ -9,7 +9,7 @@ export interface Category {
   readonly id: number
   readonly parent: number | null
   readonly name: string
-  /** A large value, which only the changes that write it have. */
+  /** A large value, which is present only in the change events that modify it. */
   readonly body: string
 }
 
@@ -22,7 +22,7 @@ const ROW = { ...struct({ id: INT32, parent: { ...INT32, optional: true }, name:
 const SOURCE = struct({ ts_ms: { type: 'int64' }, file: TEXT, pos: { type: 'int64' } })
 const ENVELOPE = struct({ before: ROW, after: ROW, source: SOURCE, op: TEXT }, 'folders.Envelope')
 
-/** As in MySQL, what a cascade does has no records. */
+/** The model table. As in MySQL, cascaded changes produce no records. */
 export class Categories {
   readonly rows = new Map<number, Category>()
   readonly records: RecordToPut[] = []
@@ -65,7 +65,10 @@ export class Categories {
     this.log({ id: 0, op: 't' })
   }
 
-  /** A valid change or two, if the numbers allow it. MySQL cannot change the key of a row that has children in its own table. */
+  /**
+   * Makes one or two random changes, if the drawn values are valid. `movesParents` allows key changes of rows with
+   * children in the same table, which MySQL does not support.
+   */
   change(draw: Draw, { movesParents }: { readonly movesParents: boolean }): void {
     const [id, other, name, kind] = [draw(1, 12), draw(1, 12), `n${draw(1, 14)}`, draw(1, 100)]
     const isFree = ![...this.rows.values()].some((row) => row.name === name)
@@ -80,14 +83,17 @@ export class Categories {
     else if (isFree) this.update(id, { name })
   }
 
-  /** The rows as a `Place` returns them. */
+  /** The expected rows, in the format of `TestDatabase.query`. */
   get expected(): readonly object[] {
     return [...this.rows.values()]
       .toSorted((one, other) => one.id - other.id)
       .map((row) => ({ ...row, id: String(row.id), parent: row.parent === null ? null : String(row.parent) }))
   }
 
-  /** Moves a row with children away, and deletes its parent. Most wrong orders end in a refusal, which the sink repairs; this one loses the children silently. */
+  /**
+   * Detaches a row that has children, then deletes its former parent. Applying these in the wrong order silently loses
+   * the children, whereas most other ordering mistakes cause an error that the sink recovers from.
+   */
   private rescue(): boolean {
     const row = [...this.rows.values()].find(({ id, parent }) => parent !== null && this.subtree(id).length > 1)
     if (row === undefined) return false

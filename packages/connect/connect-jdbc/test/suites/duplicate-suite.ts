@@ -4,12 +4,12 @@ import { jdbcSink } from '../../src/index.ts'
 import { Categories, categoriesSql } from './categories.ts'
 import { type TestDatabase, sinkWith } from './place.ts'
 
-/** The records from an offset on, all with the same timestamp. */
+/** Gives the records consecutive offsets starting at `first`, and the same timestamp. */
 function from(first: number, records: readonly RecordToPut[]): readonly RecordToPut[] {
   return records.map((record, at) => ({ ...record, offset: first + at, timestamp: 1_000 }))
 }
 
-/** The change with another time or position in its `source`. */
+/** Overrides fields in a change event's `source` block, such as its time or position. */
 function withSource(record: RecordToPut | undefined, fields: object): RecordToPut {
   const { value } = record as RecordToPut
   const event = value.value as { readonly source: object }
@@ -23,7 +23,7 @@ function sentBack(record: RecordToPut): RecordToPut {
   return { ...record, headers: [...(record.headers ?? []), { key: 'millrace-sent-back', schema: null, value: 1 }] }
 }
 
-/** How the sink distinguishes redelivered records from new ones. */
+/** Tests how the sink distinguishes redelivered records from new ones. */
 export function describeDuplicates(open: () => Promise<TestDatabase>): void {
   let database: TestDatabase
   beforeAll(async () => {
@@ -40,7 +40,7 @@ export function describeDuplicates(open: () => Promise<TestDatabase>): void {
     'delete.enabled': 'true',
   })
   const create = async (table: string, ids: readonly number[]): Promise<Categories> => {
-    // A constraint that refuses a repetition would hide it.
+    // Drop the constraints, which would hide a duplicate by rejecting it.
     await database.query(categoriesSql(table).replaceAll(/ NOT NULL( UNIQUE)?/g, ''))
     const categories = new Categories(table)
     for (const id of ids) categories.insert(id, null)

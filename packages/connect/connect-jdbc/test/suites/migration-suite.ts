@@ -17,7 +17,7 @@ const WIDE = struct({
 const FITTING = { due: Date.UTC(2024, 1, 12), total: 0.1, price: '1.5000', amount: 1, name: 'a' }
 const WIDER = { due: FITTING.due + 36_672_125, total: 1234567.89, price: '1.2345', amount: 2 ** 40, name: 'abcdef' }
 
-/** What both connectors must do when tables are altered, swapped, emptied or created again. */
+/** Tests both connectors against tables that are altered, swapped, emptied or recreated. */
 export function describeMigrations(open: () => Promise<TestDatabase>): void {
   let database: TestDatabase
   beforeAll(async () => {
@@ -109,7 +109,7 @@ export function describeMigrations(open: () => Promise<TestDatabase>): void {
 
     it('refuses each value that a column would cut, if rounding is disabled', async () => {
       await narrow('too_narrow')
-      // The types of SQLite limit only numbers with more digits than a float has.
+      // SQLite loses data only for numbers with more digits than a float holds.
       const cut = isSqlite()
         ? { price: '12345678901234567.8901' }
         : { due: WIDER.due, total: WIDER.total, price: WIDER.price }
@@ -176,7 +176,7 @@ export function describeMigrations(open: () => Promise<TestDatabase>): void {
 
     const rebuild = (table: string) =>
       query(isSqlite() ? 'VACUUM' : `${database.url.includes('postgres') ? 'VACUUM FULL' : 'OPTIMIZE TABLE'} ${table}`)
-    /** The names that a source reads after something was done while it was stopped, up to a row that is added last. */
+    /** Runs `work` while the source is stopped, adds a final row, and returns the names that the source then reads. */
     const readAfter = async (table: string, mode: string, work: () => Promise<void>): Promise<readonly unknown[]> => {
       await create(table, 'row', [1, 2, 3, 4])
       const first = await runSource(jdbcSource, settings(table, mode))
@@ -240,7 +240,7 @@ export function describeMigrations(open: () => Promise<TestDatabase>): void {
         expect(await readAfter(table, mode, () => query(change).then(() => rebuild(table)))).toEqual(['other', 'row9'])
       })
 
-      // Both versions wrote exactly these offsets after the second row.
+      // Both releases wrote exactly these offsets after the second row.
       it('resumes at an offset of the releases bfbfe45b and 3521d7e3, and notices another table from then on', async () => {
         const table = named('released')
         await create(table, 'row', [1, 2, 3])

@@ -7,12 +7,12 @@ import { keyed, type TestDatabase, sinkWith, struct, TEXT } from './place.ts'
 
 const FIRST_SEED = Number(process.env['MILLRACE_SEED'] ?? 1)
 
-/** The records as a topic has them, which gives the same offsets and timestamps each time. */
+/** Assigns fixed offsets and timestamps, so that redelivered records look the same, as they would in a topic. */
 function inTopic(records: readonly RecordToPut[]): readonly RecordToPut[] {
   return records.map((record, offset) => ({ ...record, offset, timestamp: 1_000 + offset }))
 }
 
-/** What a source writes that crashes now and then, and resumes at an earlier change. */
+/** Returns the records of a source that crashes at random and resumes at an earlier change. */
 function withRepeats(categories: Categories, starts: readonly number[], draw: Draw): readonly RecordToPut[] {
   const written: RecordToPut[] = []
   let reached = 0
@@ -25,7 +25,7 @@ function withRepeats(categories: Categories, starts: readonly number[], draw: Dr
   return written
 }
 
-/** What the sink must do with tables that notice the order of changes, and with records that come again. */
+/** Tests the sink with order-sensitive tables and redelivered records. */
 export function describeOrder(open: () => Promise<TestDatabase>, seeds: number): void {
   let database: TestDatabase
   beforeAll(async () => {
@@ -70,7 +70,7 @@ export function describeOrder(open: () => Promise<TestDatabase>, seeds: number):
         const run = await runSink(jdbcSink, config({ 'batch.size': String(draw(1, 60)) }))
         for (at = committed; at < records.length && draw(1, 6) > 1;) {
           await run.put(records.slice(at, (at += draw(1, 50))))
-          // Later changes would hide a wrong table, so it is compared whenever a new change is complete.
+          // Compare the table after each new change, because later changes could hide an error.
           const last = written[at - 1]
           if (at > furthest && tables.has(last) && written.indexOf(last as RecordToPut) === at - 1) await compare(last)
           furthest = Math.max(furthest, at)
@@ -137,7 +137,7 @@ export function describeOrder(open: () => Promise<TestDatabase>, seeds: number):
       const categories = await create(table)
       for (const id of [1, 2]) categories.insert(id, null)
       let requests = commits
-      // It is not stopped before the end, because a killed task notes nothing more.
+      // Simulate a kill by leaving this task running. A clean stop would save its progress.
       await using killed = await runSink(sinkWith({ requestCommit: () => void requests++ }), config())
       await killed.put(inTopic(categories.records))
       for (; requests > 0; requests--) await killed.flush()

@@ -1,14 +1,13 @@
 import type { Data, RecordToPut, Schema, SinkContext } from '@millrace/connect'
 import { jdbcSink } from '../../src/index.ts'
 
-/** A database for a suite. */
 export interface TestDatabase extends AsyncDisposable {
   readonly url: string
   /** The type of a column with a date, a time and microseconds, but no time zone. */
   readonly timestamp: string
-  /** A type for text in which upper and lower case are the same. */
+  /** A case-insensitive text type. */
   readonly looseText: string
-  /** Runs a statement on a connection of its own. Values come as text. */
+  /** Runs a statement on a separate connection, and returns values as text. */
   query(sql: string): Promise<readonly Readonly<Record<string, string | null>>[]>
 }
 
@@ -22,12 +21,12 @@ export function struct(fields: Readonly<Record<string, Schema>>, name?: string):
 
 const ID = struct({ id: INT32 })
 
-/** A record with the key `{ id }`; without a value it deletes. */
+/** Creates a record with the key `{ id }`. Without a value, it is a tombstone. */
 export function keyed(topic: string, id: number, value?: Data): RecordToPut {
   return { topic, key: { schema: ID, value: { id } }, value: value ?? { schema: null, value: null } }
 }
 
-/** What a source of Debezium writes for a change of a row. */
+/** Returns the schema of Debezium's change event envelope for a row schema. */
 export function envelope(row: Schema): Schema {
   const optional = { ...row, optional: true }
   const source = struct({ db: TEXT, schema: TEXT, table: TEXT })
@@ -39,7 +38,7 @@ export function change(schema: Schema, op: string, rows: { before?: object; afte
   return { schema, value: { before: rows.before ?? null, after: rows.after ?? null, source, op } }
 }
 
-/** The sink with other parts in its context. */
+/** Returns the sink with some of its context functions replaced. */
 export function sinkWith(
   parts: Partial<Pick<SinkContext<never>, 'reject' | 'certainty' | 'requestCommit'>>,
 ): typeof jdbcSink {

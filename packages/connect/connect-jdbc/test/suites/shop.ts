@@ -9,7 +9,10 @@ type Row = Readonly<Record<string, string | number>>
 
 export const SHOP_TABLES = Object.keys(PARENTS) as readonly Table[]
 
-/** A column that refers to a table has its name. As in MySQL, what a cascade does has no records. */
+/**
+ * The model tables. Each foreign key column is named after its parent table. As in MySQL, cascaded changes produce no
+ * records.
+ */
 export class Shop {
   readonly records: RecordToPut[] = []
   readonly rows: Readonly<Record<Table, Map<number, Row>>> = {
@@ -55,7 +58,10 @@ export class Shop {
     if (this.rows.orders.has(order - 1)) this.write('orders', order - 1)
   }
 
-  /** Makes a valid change, if the numbers allow it. Keys and unique values are so few that rows take them from others. */
+  /**
+   * Makes a random change, if the drawn values are valid. The value ranges are small, so rows often reuse each other's
+   * keys and unique values.
+   */
   change(draw: Draw): void {
     const [table, id, code] = [SHOP_TABLES[draw(0, 3)] as Table, draw(1, 4), `code ${draw(1, 6)}`]
     if (draw(1, 8) === 1) return this.delete(table, id)

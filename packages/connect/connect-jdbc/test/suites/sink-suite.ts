@@ -8,7 +8,7 @@ const row = (id: number, name: string | null) => ({ schema: ROW, value: { id, na
 
 const DECIMAL_2 = { type: 'bytes', name: DECIMAL, parameters: { scale: '2' } } as const
 
-/** What every database must do with the records of a sink. */
+/** The sink tests that run against every database. */
 export function describeSink(open: () => Promise<TestDatabase>): void {
   let database: TestDatabase
   beforeAll(async () => {
@@ -125,7 +125,7 @@ export function describeSink(open: () => Promise<TestDatabase>): void {
       expect(first).toMatchObject({ state: "it's new", count: '7', price: '1.50', day: '2024-02-12', note: null })
       expect(first?.['flag']).toMatch(/^(1|t)$/)
       expect(first?.['data']).toMatch(/^(ab|97,98|\\x6162)$/)
-      // Others may leave the columns out, also in a table that was created with them.
+      // A table that the sink creates has the defaults too, so other clients can omit these columns.
       await run.put([keyed('with_defaults', 2, { schema: struct(fields), value: { ...value, note: null } })])
       await database.query("INSERT INTO with_defaults (id, name) VALUES (1, 'a')")
       expect(await database.query('SELECT * FROM with_defaults WHERE id = 1')).toEqual([first])
@@ -254,7 +254,7 @@ export function describeSink(open: () => Promise<TestDatabase>): void {
       const given = config({ 'insert.mode': 'insert', 'pk.mode': 'none', 'delete.enabled': 'false', 'batch.size': '2' })
       await using run = await runSink(failingSink, given)
       const ids = { a: 1, b: 2, c: null, d: null }
-      // The last two do not fit the table, and are in a batch of their own.
+      // The last two records do not fit the table, and form a separate batch.
       const values = Object.entries(ids).map(([name, id]) => ({ schema: null, value: { id, name } }))
       await run.put(values.map((value) => ({ topic: 'repeated', value })))
       expect(await database.query('SELECT id FROM repeated ORDER BY id')).toEqual([{ id: '1' }, { id: '2' }])
@@ -388,5 +388,5 @@ export function describeSink(open: () => Promise<TestDatabase>): void {
 
 const rejecting = (reject: SinkContext<never>['reject']): typeof jdbcSink => sinkWith({ reject })
 
-/** Without errors.tolerance=all a rejected record ends the task. */
+/** A sink whose task fails on a rejected record, as it does without errors.tolerance=all. */
 const strictSink = rejecting((_record, error) => Promise.reject(error))

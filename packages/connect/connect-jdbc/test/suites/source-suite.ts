@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { jdbcSource } from '../../src/index.ts'
 import type { TestDatabase } from './place.ts'
 
-/** What every database must do for a source. */
+/** The source tests that run against every database. */
 export function describeSource(open: () => Promise<TestDatabase>): void {
   let database: TestDatabase
   beforeAll(async () => {

@@ -1,5 +1,8 @@
-// After each random migration a row is inserted, and a snapshot describes it from the catalog. The connector reads the binlog only after the last migration,
-// when the catalog cannot help it, and restarts on the way. Its keys, schemas and rows must be those of the snapshots.
+// Runs random migrations. After each one, it inserts a row and takes a snapshot, which describes the row from the
+// catalog.
+//
+// The connector reads the binlog only after the last migration, when the catalog can no longer help, and restarts along
+// the way. Its keys, schemas and rows must match the snapshots.
 import type { SourceRecord, SourceRun } from '@millrace/connect'
 import { HAS_SERVERS } from '@millrace/test-servers'
 import type { Connection, RowDataPacket } from 'mysql2/promise'
@@ -22,7 +25,7 @@ async function nextRow(run: SourceRun, operation: string): Promise<unknown> {
   }
 }
 
-/** Draws migrations until the server accepts one, and returns its text. */
+/** Generates random migrations until the server accepts one, and returns its SQL. */
 async function migrate(sql: Connection, migrations: Migrations): Promise<string> {
   const [rows] = await sql.query<RowDataPacket[]>(
     "SELECT COLUMN_NAME AS name FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = 'shop' AND TABLE_NAME = 't' ORDER BY ORDINAL_POSITION",

@@ -1,4 +1,5 @@
-// Random migrations of the table `t`, as tools and people spell them. Some are valid on only one server, or only for some tables.
+// Generates random migrations of the table `t`, in the styles that tools and people use. Some are valid only on one
+// server, or only for some tables.
 import type { Draw } from '../../../connect/test/draw.ts'
 
 /** Types, and the defaults that go with them. Both lists are separated by `|`. */
@@ -39,7 +40,10 @@ const OPTIONS = [
 
 export class Migrations {
   private readonly draw: Draw
-  /** `CONVERT TO` garbles non-ASCII labels in the server itself, so a table gets only one of the two. */
+  /**
+   * Whether the table uses `CONVERT TO` rather than non-ASCII labels. It never uses both, because the server garbles
+   * such labels.
+   */
   private readonly converts: boolean
   private columns: readonly string[] = []
 
@@ -59,7 +63,7 @@ export class Migrations {
     return `CREATE TABLE t (\n${key},\n${this.newName()} ${this.definition()}\n) ${this.pick(OPTIONS)}`
   }
 
-  /** The statements of a migration of a table that has these columns besides `id`. */
+  /** Returns the statements of the next migration. `columns` lists the table's current columns other than `id`. */
   next(columns: readonly string[]): readonly string[] {
     this.columns = columns
     const clauses = Array.from({ length: this.pick([1, 1, 2, 3]) }, () => this.clause()).join(',\n    ')

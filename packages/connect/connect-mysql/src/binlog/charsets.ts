@@ -1,4 +1,4 @@
-/** Decodes the bytes of a character set. */
+/** Decodes bytes in a particular character set to a string. */
 export type Decode = (bytes: Buffer) => string
 
 const utf8: Decode = (bytes) => bytes.toString('utf8')
@@ -24,11 +24,11 @@ const MULTIBYTE: Readonly<Record<string, string>> = {
 export interface ServerCharsets {
   /** Character set names by collation ID. */
   readonly byCollation: ReadonlyMap<number, string>
-  /** The maximum bytes per character, by name. */
+  /** The maximum bytes per character, by character set name. */
   readonly sizes: ReadonlyMap<string, number>
   /** The 256 characters of each single-byte character set. */
   readonly tables: ReadonlyMap<string, string>
-  /** The default for new databases. */
+  /** The default character set for new databases. */
   readonly standard: string
 }
 
@@ -59,12 +59,11 @@ export class Charsets {
     return name
   }
 
-  /** The default for tables that specify none. */
+  /** The default character set for tables that specify none. */
   get standard(): string {
     return this.server.standard
   }
 
-  /** The maximum bytes per character. */
   maxBytesPerChar(charset: string): number {
     return this.server.sizes.get(charset) ?? 1
   }

@@ -5,21 +5,26 @@ export type RereadBinlog = (file: string, position: number) => AsyncIterable<rea
 
 export interface CommittedOptions {
   readonly isMariaDb: boolean
-  /** The file of the first events. */
+  /** The binlog file that the stream starts in. */
   readonly file: string
   readonly rereadBinlog: RereadBinlog
-  /** Larger transactions are not buffered, but read twice. */
+  /** The buffer limit for a transaction. Larger transactions are read twice instead. */
   readonly maxBytes?: number
 }
 
 const MAX_BYTES = 32 << 20
-/** An event takes far more memory than a small row in it. This many also fit in the arguments of a call. */
+/**
+ * The maximum number of buffered events. A byte limit is not enough, because an event takes far more memory than a
+ * small row. It is also low enough to spread the events as call arguments.
+ */
 const MAX_EVENTS = 50_000
 const OTHER: EventData = Object.freeze({ kind: 'other' })
 
 /**
- * Filters out rolled-back rows. A server logs them when it cannot roll back all of a transaction, for example after `CREATE TEMPORARY TABLE` in MariaDB,
- * and only a later `ROLLBACK` or `ROLLBACK TO` reveals it. Their events remain as `other` events, because positions count them.
+ * Filters out rolled-back rows. A server logs such rows when it cannot roll back a whole transaction, for example after
+ * `CREATE TEMPORARY TABLE` in MariaDB. Only a later `ROLLBACK` or `ROLLBACK TO` reveals them.
+ *
+ * The row events are replaced with `other` events rather than dropped, because positions count events.
  */
 export async function* filterCommitted(
   batches: AsyncIterable<readonly BinlogEvent[]>,
@@ -31,7 +36,7 @@ export async function* filterCommitted(
     const ready: BinlogEvent[] = []
     for (const event of batch) {
       if (event.data.kind === 'rotate') file = event.data.file
-      // Any earlier transaction is over.
+      // A GTID event starts a new transaction, so the previous one is over.
       if (transaction !== null && event.data.kind === 'gtid') {
         ready.push(...transaction.release())
         transaction = null
@@ -61,7 +66,7 @@ class Transaction {
   private readonly file: string
   private readonly position: number
   private readonly own = new Outcome()
-  /** What was found by reading ahead. */
+  /** The transaction's outcome, if it was determined by reading ahead. */
   private outcome: Outcome | null = null
   private events: BinlogEvent[] = []
   private released = 0
@@ -94,7 +99,7 @@ class Transaction {
     this.bytes = 0
     const outcome = new Outcome()
     for await (const events of rereadBinlog(this.file, this.position)) {
-      // Before the first event the server describes the file.
+      // The stream starts with events that describe the file, followed by the transaction's events.
       for (const { data } of events) if (!outcome.isDone) outcome.add(data)
       if (outcome.isDone) break
     }
@@ -116,7 +121,10 @@ class Transaction {
 class Outcome {
   isDone = false
   private rows = 0
-  /** The rows before each savepoint. The binlog does not record their release, and frameworks give each one a new name. */
+  /**
+   * The number of row events before each savepoint. The map can grow large: the binlog does not record releases, and
+   * frameworks give each savepoint a new name.
+   */
   private readonly savepoints = new Map<string, number>()
   private readonly rolledBack: { readonly from: number; readonly to: number }[] = []
 

@@ -2,7 +2,10 @@ import { Readable } from 'node:stream'
 import { createZstdDecompress, inflateRawSync, inflateSync } from 'node:zlib'
 import { ByteReader } from './byte-reader.ts'
 
-/** MariaDB's compression (`log_bin_compress`): a byte with the size of the length, the length, and zlib data. */
+/**
+ * Decompresses a MariaDB event body (`log_bin_compress`). The format is one byte that gives the size of the length
+ * field, the length, and zlib data.
+ */
 export function inflate(reader: ByteReader): Buffer {
   reader.skip(reader.u8() & 7)
   return inflateSync(reader.slice(reader.remaining))
@@ -48,8 +51,8 @@ export async function* payloadEvents(payload: Buffer): AsyncGenerator<Buffer, vo
 const ZLIB = 8
 
 /**
- * A value of a MariaDB compressed column. The high bits of its first byte give the compression method, 0 for none. The low bits give the size of the length that
- * follows, and whether the stream has no header.
+ * Decompresses a value of a MariaDB compressed column. The high bits of the first byte give the compression method (0
+ * for none). The low bits give the size of the length field that follows, and whether the stream omits its header.
  */
 export function decompressColumn(value: Buffer): Buffer {
   const [head] = value

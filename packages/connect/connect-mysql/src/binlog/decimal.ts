@@ -1,10 +1,13 @@
 import type { ByteReader } from './byte-reader.ts'
 
 const DIGITS_OF_GROUP = 9
-/** The bytes for a group of 0 to 9 decimal digits. */
+/** The number of bytes that store a group of 0 to 9 decimal digits. */
 const GROUP_BYTES = [0, 1, 1, 2, 2, 3, 3, 4, 4, 4]
 
-/** Groups of nine digits in four bytes each, most significant first. The first bit is the sign, and negative numbers have all bits inverted. */
+/**
+ * Creates a reader for MySQL's binary DECIMAL format: groups of nine digits in four bytes each, most significant first.
+ * The first bit is the sign, and negative numbers have all bits inverted.
+ */
 export function decimalReader(precision: number, scale: number): (from: ByteReader) => string {
   const wholeDigits = precision - scale
   const groups: { readonly digits: number; readonly bytes: number }[] = []

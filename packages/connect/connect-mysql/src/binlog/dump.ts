@@ -7,7 +7,10 @@ import { type GtidSet, MySqlGtidSet } from './gtid-set.ts'
 import { commandPacket, packets } from './packets.ts'
 import { FIRST_POSITION } from './position.ts'
 
-/** Where to start: with a GTID set, the server sends all other transactions; otherwise it starts at the file position. */
+/**
+ * Where a binlog dump starts. Given a GTID set, the server sends all transactions outside that set. Otherwise it starts
+ * at the file position.
+ */
 export interface DumpStart {
   readonly file: string
   readonly position: number
@@ -19,7 +22,7 @@ export interface DumpOptions {
   readonly serverId: number
   /** How often an idle server sends a heartbeat. The connection is considered lost after three intervals. */
   readonly heartbeatMs: number
-  /** MariaDB sends the statements behind row events only on request. */
+  /** Whether to request the SQL statement that produced each row event. MariaDB sends it only on request. */
   readonly withStatements: boolean
   readonly charsets: Charsets
 }
@@ -30,11 +33,11 @@ const WITH_STATEMENTS = 2
 const BY_GTID = 4
 const OK = 0
 const ERROR = 0xff
-/** The server is shutting down, or the connection was killed. */
+/** The error numbers that mean that the server is shutting down or the connection was killed. */
 const ENDED = [1053, 1077, 1152, 1158, 1159, 1160, 1161, 1317, 1927, 3169, 4031]
-/** All binlog errors have the same error number. */
+/** The error number that all binlog dump errors share. */
 const DUMP_ERROR = 1236
-/** The server has purged the requested events, or never had it. */
+/** Matches the error messages for events that the server has purged or never had. */
 const MISSING =
   /purged|could not find|not in the master's binlog|too old|more GTIDs|impossible position|position > file size/i
 
@@ -72,7 +75,7 @@ async function* unpackPayloads(
     }
     for await (const bytes of payloadEvents(event.data.bytes)) {
       const { header, data } = decoder.readInner(bytes)
-      // The whole transaction has one position in the file.
+      // The events of a compressed transaction all get the file position of the outer event.
       events.push({ header: { ...header, size: event.header.size, end: event.header.end }, data })
       unpackedBytes += bytes.length
       if (unpackedBytes < PART_BYTES) continue
@@ -84,11 +87,11 @@ async function* unpackPayloads(
   if (events.length > 0) yield events
 }
 
-/** Returns whether events have checksums. */
+/** Configures the session for a binlog dump. Returns whether events have checksums. */
 async function prepare(database: Database, start: DumpStart, options: DumpOptions): Promise<boolean> {
   const { checksum } = await database.one<{ checksum: string }>('SELECT @@GLOBAL.binlog_checksum AS checksum')
   const heartbeat = options.heartbeatMs * 1_000_000
-  // Newer servers look for the names with `source`.
+  // Set both spellings, because newer servers use `source` instead of `master`.
   for (const role of ['master', 'source'])
     await database.run(`SET @${role}_binlog_checksum = '${checksum}', @${role}_heartbeat_period = ${heartbeat}`)
   if (!database.isMariaDb) return checksum !== 'NONE'

@@ -10,18 +10,20 @@ const SQL_MODE = 1
 const NO_BACKSLASH_ESCAPES = 1 << 20
 const CLIENT_CHARSET = 4
 const CATALOG = 6
-/** The sizes of the other status variables that precede the character set: flags, SQL mode and auto-increment. */
+/**
+ * The sizes of the fixed-length status variables that precede the character set: flags, SQL mode and auto-increment.
+ */
 const SIZES: Readonly<Record<number, number>> = { 0: 4, 1: 8, 3: 4 }
 
 /** The common header of all events. */
 export interface EventHeader {
-  /** In seconds since the epoch; 0 in events that are not in the file. */
+  /** The event time in seconds since the epoch, or 0 for artificial events that are not in the file. */
   readonly timestamp: number
   readonly type: number
   readonly serverId: number
-  /** Its length in the file. */
+  /** The event's length in the file. */
   readonly size: number
-  /** The position after it in the file; 0 if it is not in the file. */
+  /** The file position after the event, or 0 for artificial events that are not in the file. */
   readonly end: number
 }
 
@@ -29,13 +31,19 @@ export interface EventHeader {
 export type EventData =
   /** The next events are in another file. */
   | { readonly kind: 'rotate'; readonly file: string; readonly position: number }
-  /** A transaction begins. `isStandalone` is a statement with an implicit commit: no `begin` or `commit` follows. */
+  /**
+   * A transaction begins. `isStandalone` marks a statement with an implicit commit, which has no `begin` or `commit`
+   * event.
+   */
   | {
       readonly kind: 'gtid'
       readonly gtid: string | null
       readonly committedUs: number
       readonly isStandalone: boolean
-      /** MariaDB: the next statement did not change its table: a two-phase `ALTER TABLE` has only started, or has failed. */
+      /**
+       * MariaDB only: whether the next statement left its table unchanged, because a two-phase `ALTER TABLE` has only
+       * started or has failed.
+       */
       readonly isWithoutEffect?: boolean
     }
   | { readonly kind: 'begin'; readonly thread: number | null }
@@ -65,13 +73,13 @@ export interface BinlogEvent {
 
 const HEADER_BYTES = 19
 const CHECKSUM_BYTES = 4
-/** Flags of MariaDB's GTIDs. */
+/** The flags of MariaDB's GTID events. */
 const IS_STANDALONE = 1
 const HAS_COMMIT_ID = 2
 const IS_XA = 64 | 128
 const BEGINS_ALTER = 2
 const UNDOES_ALTER = 8
-/** The extra bytes between a statement's fixed fields and its status variables if it loads a file. */
+/** The number of extra bytes that a `LOAD DATA` event has between its fixed fields and its status variables. */
 const LOAD_FIELDS_BYTES = 13
 const OTHER: EventData = { kind: 'other' }
 
@@ -119,7 +127,7 @@ export class EventDecoder {
       case 165:
         return readQuery(reader, this.charsets, { isCompressed: true })
       case 18:
-        // `LOAD DATA` of a session that logs statements.
+        // `LOAD DATA` under statement-based logging.
         return readQuery(reader, this.charsets, { moreBytes: LOAD_FIELDS_BYTES })
       case 4: {
         const position = Number(reader.u64())
@@ -203,7 +211,7 @@ function readGtid(reader: ByteReader, hasNumber: boolean): EventData {
   reader.skip(1)
   const gtid = `${formatUuid(reader.slice(16))}:${reader.u64()}`
   let committedUs = 0
-  // Since MySQL 8.0.1 there are commit timestamps; the highest bit of the first indicates that the original server's timestamp follows.
+  // MySQL 8.0.1 and later log a commit timestamp. If its highest bit is set, the original server's timestamp follows.
   if (reader.remaining >= 24 && reader.u8() === 2) {
     reader.skip(16)
     committedUs = microseconds(reader)
@@ -216,7 +224,7 @@ function microseconds(reader: ByteReader): number {
   return reader.uint(4) + reader.uint(3) * 2 ** 32
 }
 
-/** A transaction whose GTID has a tag. The event is a list of numbered fields. */
+/** Reads a tagged GTID event, which is encoded as a list of numbered fields. */
 function readTaggedGtid(reader: ByteReader): EventData {
   for (let header = 0; header < 3; header++) readVariable(reader)
   const found = new Map<number, bigint>()
@@ -269,7 +277,10 @@ function readMoreFlags(reader: ByteReader, flags: number): number {
   return reader.remaining > 0 ? reader.u8() : 0
 }
 
-/** A statement is in its client's character set, which the event's status variables name. Statements that the server generates are still in UTF-8. */
+/**
+ * Decodes a statement using the client character set from the event's status variables. Statements that the server
+ * generates are in UTF-8 regardless.
+ */
 function statementText(bytes: Buffer, status: Buffer, charsets: Charsets | null): string {
   const collation = isUtf8(bytes) ? null : (findVariable(status, CLIENT_CHARSET)?.u16() ?? null)
   if (collation === null || charsets === null) return bytes.toString('utf8')

@@ -1,6 +1,9 @@
 import { getOrInsert } from '@millrace/base'
 
-/** The transactions that a server or connector has executed. MySQL and MariaDB both write it as text, but track different things. */
+/**
+ * The transactions that a server or connector has executed. MySQL tracks ranges per server, and MariaDB the last
+ * transaction per domain.
+ */
 export interface GtidSet {
   add(gtid: string): void
   /** Whether it contains all transactions of the other set. */
@@ -15,12 +18,12 @@ function splitGtidSet(text: string, form: RegExp): readonly string[] {
   return parts.filter((part) => part !== '')
 }
 
-/** First and last number, inclusive. */
+/** The first and last transaction number of a range, inclusive. */
 type Interval = [first: bigint, last: bigint]
 
 /** MySQL: the executed transaction numbers, by server and tag, such as `3e11fa47-71ca-11e1-9e33-c80aa9429562:1-5:7`. */
 export class MySqlGtidSet implements GtidSet {
-  /** By `uuid` or `uuid:tag`. */
+  /** The executed ranges, keyed by `uuid` or `uuid:tag`. */
   private readonly intervals = new Map<string, Interval[]>()
 
   constructor(text: string) {
@@ -56,7 +59,10 @@ export class MySqlGtidSet implements GtidSet {
       .join(',')
   }
 
-  /** Encodes it for `COM_BINLOG_DUMP_GTID`. Servers before 8.3 do not support tags, so the newer format is used only if there are tags. */
+  /**
+   * Encodes the set for `COM_BINLOG_DUMP_GTID`. Servers before 8.3 do not support tags, so the newer format is used
+   * only if there are tags.
+   */
   toBytes(): Buffer {
     const isTagged = Array.from(this.intervals.keys()).some((source) => source.includes(':'))
     const count = Buffer.alloc(8)

@@ -7,7 +7,7 @@ const INSERT = 1
 /** The value after an update that is logged as a diff from the previous value (`binlog_row_value_options=PARTIAL_JSON`). */
 export function applyJsonDiffs(before: JsonNode, diffs: ByteReader): JsonNode {
   const copy = structuredClone(before)
-  // The whole value has the path `$`, so the root needs a container.
+  // Wrap the root in an array, so that a diff with the path `$` can replace the whole value.
   const root: JsonNode[] = [copy]
   while (diffs.remaining > 0) {
     const operation = diffs.u8()
@@ -20,7 +20,7 @@ export function applyJsonDiffs(before: JsonNode, diffs: ByteReader): JsonNode {
 
 type Step = string | number
 
-/** `$.a[1]."b c"` as the steps a, 1 and `b c`. */
+/** Splits a JSON path into steps. For example, `$.a[1]."b c"` becomes `a`, `1` and `b c`. */
 function parsePath(path: string): readonly Step[] {
   return Array.from(path.matchAll(/\[(\d+)\]|\.("(?:[^"\\]|\\.)*"|[^.[]+)/g), ([, index, name = '']) => {
     if (index !== undefined) return Number(index)
@@ -61,7 +61,7 @@ function mismatchError(path: readonly Step[]): Error {
   return new Error(`A partial update of a JSON value does not apply to the previous value, at ${path.join('.')}.`)
 }
 
-/** MySQL sorts keys by length, then by their bytes. */
+/** Inserts a key in MySQL's order: by length, then by bytes. */
 function insert(object: Map<string, JsonNode>, key: string, value: JsonNode): void {
   const entries = [...object, [key, value] as const].toSorted(([a], [b]) => {
     const [one, other] = [Buffer.from(a), Buffer.from(b)]

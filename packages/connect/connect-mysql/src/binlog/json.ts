@@ -16,14 +16,14 @@ export function readJson(bytes: Buffer): JsonNode {
   return bytes.length === 0 ? 'null' : readNode(bytes.readUInt8(), bytes.subarray(1))
 }
 
-/** The text without spaces, as Debezium has it. */
+/** Serializes a JSON value without whitespace, as Debezium does. */
 export function jsonText(node: JsonNode): string {
   if (typeof node === 'string') return node
   if (Array.isArray(node)) return `[${node.map(jsonText).join()}]`
   return `{${Array.from(node, ([key, value]) => `${JSON.stringify(key)}:${jsonText(value)}`).join()}}`
 }
 
-/** Normalizes a query result to the same text: without spaces, and with large numbers in the same form. */
+/** Normalizes JSON from a query to match `jsonText`: no whitespace, and the same notation for large numbers. */
 export function compactJson(text: string): string {
   const parts: string[] = []
   for (let at = 0; ;) {
@@ -38,7 +38,10 @@ export function compactJson(text: string): string {
 const QUERIED_TIME = /"((?:\d{4}-\d\d-\d\d |-?\d?)\d\d:\d\d:\d\d)\.(\d{6})"/g
 const QUERIED_BYTES = /"base64:type\d+:([^"]*)"/g
 
-/** Formats temporal and binary values as the binlog reader does. In a query they look like strings, so this is for comparisons only. */
+/**
+ * Formats the temporal and binary values in JSON as the binlog reader does. Use this only for comparisons, because a
+ * query result does not distinguish them from strings.
+ */
 export function comparedJson(text: string): string {
   return text
     .replaceAll(QUERIED_TIME, (_all, time: string, micros: string) => `"${time}${`.${micros}`.replace(/\.?0*$/, '')}"`)
@@ -54,14 +57,14 @@ function endOfString(text: string, from: number): number {
   }
 }
 
-/** The text between two strings. */
+/** Compacts a piece of JSON text that lies outside string literals. */
 function compactPart(text: string): string {
   return text.replaceAll(/\s+|-?\d[\d.eE+-]*/g, (token) =>
     /e|^-?0\.0{6}\d*[1-9]$/i.test(token) ? doubleText(Number(token)) : token.trim(),
   )
 }
 
-/** `value` begins with the value and may be longer. */
+/** Reads a value from the start of the buffer, which may have trailing bytes. */
 function readNode(type: number, value: Buffer): JsonNode {
   if (type <= LARGE_ARRAY) return readContainer(type, value)
   const from = new ByteReader(value)
@@ -93,13 +96,13 @@ function readNode(type: number, value: Buffer): JsonNode {
   }
 }
 
-/** Always in a form that parses as a floating-point number again. */
+/** Formats a double so that it parses back as a floating-point number, never as an integer. */
 function doubleText(value: number): string {
   if (!Number.isInteger(value)) return String(value)
   return Math.abs(value) < 1e16 ? `${Object.is(value, -0) ? '-0' : value}.0` : value.toExponential()
 }
 
-/** Seven bits per byte; the highest bit indicates that more follow. */
+/** Reads a variable-length integer: seven bits per byte, with the high bit set if more bytes follow. */
 function readLength(from: ByteReader): number {
   let length = 0
   for (let unit = 1; ; unit *= 128) {
@@ -109,7 +112,7 @@ function readLength(from: ByteReader): number {
   }
 }
 
-/** The header has the offsets of the keys and values. Short values are inlined there. */
+/** Reads an object or array. Its header has the offsets of the keys and values, and stores short values inline. */
 function readContainer(type: number, value: Buffer): JsonNode {
   const isLarge = type === LARGE_OBJECT || type === LARGE_ARRAY
   const isObject = type === SMALL_OBJECT || type === LARGE_OBJECT
@@ -132,7 +135,7 @@ function readContainer(type: number, value: Buffer): JsonNode {
   return new Map(keys.map((key, at) => [key, values[at] ?? 'null']))
 }
 
-/** An opaque value of another MySQL type. */
+/** Reads an opaque value, which wraps a non-JSON MySQL type such as DECIMAL. */
 function readOpaque(type: number, from: ByteReader): string {
   if (type === TYPE.decimal) return decimalReader(from.u8(), from.u8())(from)
   const isTime = type === TYPE.oldTime

@@ -44,7 +44,7 @@ async function withIdleTimeout<T>(next: Promise<T>, socket: Duplex, idleTimeoutM
 class PacketBuffer {
   private chunks: Buffer[] = []
   private bytes = 0
-  /** How many bytes are needed before a packet can be split off. */
+  /** How many bytes must be buffered before the next packet can be extracted. */
   private needed = 4
   private readonly parts: Buffer[] = []
 

@@ -2,8 +2,8 @@ import type { SourceMap } from '@millrace/connect'
 import { type GtidSet, MariaDbGtidSet, MySqlGtidSet } from './gtid-set.ts'
 
 /**
- * A binlog position, with the keys of Debezium's offsets. Within a transaction it is the position of its first event, plus the number of events and
- * rows processed since: the server can only resend whole transactions.
+ * A binlog position, with the same keys as Debezium's offsets. The server can only resend whole transactions. So a
+ * position inside a transaction is that transaction's start, plus the number of events and rows already processed.
  */
 export interface BinlogPosition {
   readonly file: string
@@ -12,11 +12,14 @@ export interface BinlogPosition {
   readonly gtids: string | null
   /** The transaction that `event` and `row` belong to, if it has a GTID. */
   readonly gtid: string | null
-  /** The processed events of the transaction, including its first. */
+  /** How many events of the transaction have been processed, counting its first event. */
   readonly event: number
-  /** The processed rows of the next event. */
+  /** How many rows of the next event have been processed. */
   readonly row: number
-  /** The processed rows of captured tables in the transaction. Another server may log different events, but the same rows. Missing in older offsets. */
+  /**
+   * How many rows of captured tables have been processed in the transaction. Unlike the event count, this is the same
+   * on every server. Older offsets lack it.
+   */
   readonly rows?: number
 }
 
@@ -81,7 +84,7 @@ export function isWithinSnapshot({ snapshot, snapshot_completed: isDone }: Sourc
   return snapshot !== undefined && snapshot !== null && snapshot !== false && String(isDone) !== 'true'
 }
 
-/** Whether the first position is not after the other. File names end in an increasing number. */
+/** Whether `first` is at or before `other`. Files are ordered by the number at the end of their names. */
 export function isReached(
   first: Pick<BinlogPosition, 'file' | 'pos' | 'gtids'>,
   other: Pick<BinlogPosition, 'file' | 'pos' | 'gtids'>,

@@ -37,7 +37,7 @@ const OPERATIONS: Readonly<Record<number, RowsEvent['operation']>> = {
 const COMPRESSED = 166
 const PARTIAL = 39
 
-/** Null for other event types. */
+/** Parses a rows event. Returns null for other event types. */
 export function readRowsEvent(type: number, reader: ByteReader): RowsEvent | null {
   const operation = OPERATIONS[type]
   if (operation === undefined) return null
@@ -106,7 +106,7 @@ const HAS_DIFFS = 1
 /** Updates with `binlog_row_value_options=PARTIAL_JSON`: a JSON value may be a diff from the before image. */
 class PartialRows {
   private readonly table: RowReader
-  /** Keeps JSON values as trees. */
+  /** The column readers, which return JSON values as trees so that diffs can be applied. */
   private readonly columns: readonly ValueReader[]
 
   constructor(table: RowReader) {

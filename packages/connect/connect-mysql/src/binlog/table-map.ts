@@ -32,14 +32,17 @@ export const TYPE = {
   geometry: 255,
 } as const
 
-/** A column as the binlog describes it. The nullable fields need `binlog_row_metadata=FULL`, or at least `MINIMAL` of MySQL. */
+/**
+ * A column as the binlog describes it. The nullable fields are set only with `binlog_row_metadata=FULL`, or partly with
+ * MySQL's `MINIMAL`.
+ */
 export interface MappedColumn {
   readonly type: number
-  /** Depends on the type: a length, a number of decimals, and the like. */
+  /** Type-specific metadata, such as a length or a number of decimals. */
   readonly meta: number
   readonly isOptional: boolean
   readonly isUnsigned: boolean | null
-  /** Its collation ID; 63 is binary. */
+  /** The collation ID, where 63 means binary. */
   readonly collation: number | null
   readonly name: string | null
   /** The labels of ENUM and SET, as bytes in the character set of the column. */
@@ -55,7 +58,7 @@ export interface TableMap {
   readonly key: readonly number[] | null
 }
 
-/** Reads what follows the id of the table. */
+/** Parses a table map event, starting after the table ID. */
 export function readTableMap(reader: ByteReader, isMariaDb: boolean): TableMap {
   const database = readName(reader)
   const name = readName(reader)
@@ -114,7 +117,10 @@ function readMeta(reader: ByteReader, type: number): Typed {
   return { type, meta: ONE_BYTE.includes(type) ? reader.u8() : 0 }
 }
 
-/** ENUM, SET and CHAR share a type. The first byte of their metadata distinguishes them, and has the two highest bits of the length of a long CHAR. */
+/**
+ * Resolves the type code that ENUM, SET and CHAR share. The first metadata byte gives the real type. For a long CHAR,
+ * it also holds the two highest bits of the length.
+ */
 function realType(type: number, { meta }: Typed): Typed {
   if (type !== TYPE.string) return { type, meta }
   const first = meta >> 8
@@ -180,7 +186,7 @@ function readOptionalMetadata(reader: ByteReader, columns: readonly Typed[], isM
     else if (kind === 9)
       while (isOpen()) {
         details.key.push(reader.lengthEncoded())
-        // The length of the key prefix.
+        // Skip the length of the key prefix.
         reader.lengthEncoded()
       }
     reader.offset = end
@@ -192,7 +198,10 @@ function readUnsigned(bits: Buffer, indexes: readonly number[], { unsigned }: Op
   indexes.forEach((at, index) => unsigned.set(at, (((bits[index >> 3] ?? 0) << (index & 7)) & 0x80) !== 0))
 }
 
-/** The default collation, then the exceptions by their index among the columns of that kind. */
+/**
+ * Reads a default collation, followed by the columns that differ from it. Each is identified by its position in
+ * `indexes`.
+ */
 function readDefaultCollation(
   reader: ByteReader,
   indexes: readonly number[],

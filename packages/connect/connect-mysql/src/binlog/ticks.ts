@@ -5,7 +5,7 @@ export async function* withTicks<Item>(
 ): AsyncGenerator<readonly Item[], void, void> {
   let arrival: PromiseSettledResult<IteratorResult<readonly Item[], void>> | undefined
   let wake = (): void => undefined
-  // One listener per batch: a race per tick would pile up listeners on an idle server.
+  // Attach one listener per batch. A `Promise.race` on every tick would accumulate listeners while the server is idle.
   const pull = async (): Promise<void> => {
     ;[arrival] = await Promise.allSettled([batches.next()])
     wake()
@@ -32,7 +32,7 @@ export async function* withTicks<Item>(
       yield result.value.value
     }
   } finally {
-    // Awaiting this would wait for a pending batch, which settles only when its connection closes.
+    // Do not await this: it waits for the pending batch, which settles only when the connection closes.
     batches.return().catch(() => undefined)
   }
 }

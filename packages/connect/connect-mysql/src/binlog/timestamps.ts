@@ -9,7 +9,7 @@ export function toEpochDays(year: number, month: number, day: number): number | 
   return new Date(0).setUTCFullYear(year, month - 1, day) / DAY_MS
 }
 
-/** Microseconds since the epoch, as a `bigint` beyond the safe integers. */
+/** Returns microseconds since the epoch, as a `bigint` if they exceed the safe integer range. */
 export function toEpochMicros(days: number, microsOfDay: number): number | bigint {
   const sum = days * DAY_MS * 1000 + microsOfDay
   if (Number.isSafeInteger(sum)) return sum

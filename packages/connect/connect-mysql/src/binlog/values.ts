@@ -6,13 +6,16 @@ import { jsonText, readJson } from './json.ts'
 import { toEpochDays, toEpochMicros, timeToMicros } from './timestamps.ts'
 import { type MappedColumn, TYPE } from './table-map.ts'
 
-/** Reads one value. 64-bit integers are a `bigint` beyond the safe integers, decimals are text, dates are days, and times are microseconds. */
+/**
+ * Reads one value. Decimals are returned as text, dates as days, times as microseconds, and integers outside the safe
+ * range as `bigint`.
+ */
 export type ValueReader = (reader: ByteReader) => unknown
 
 /** The column metadata that the binlog does not include with each value. */
 export interface ColumnDetails {
   readonly isUnsigned: boolean
-  /** Null for binary columns. */
+  /** The text decoder, or null for a binary column. */
   readonly text: Decode | null
   readonly labels: readonly string[]
 }
@@ -127,7 +130,10 @@ function fraction(from: ByteReader, digits: number): number {
   return size === 0 ? 0 : from.uintBe(size) * (UNIT_BY_BYTES[size] ?? 0)
 }
 
-/** From the highest bit: the sign, 17 bits for year and month, then day, hour, minute and second. */
+/**
+ * Unpacks a DATETIME. From the highest bit down, it has the sign, 17 bits for year and month, then day, hour, minute
+ * and second.
+ */
 function packedDatetime(packed: number, micros: number): number | bigint | null {
   const low = packed % 2 ** 22
   const months = Math.floor(packed / 2 ** 22) - 2 ** 17
@@ -136,7 +142,10 @@ function packedDatetime(packed: number, micros: number): number | bigint | null 
   return toEpochMicros(days, timeToMicros((low >> 12) & 31, (low >> 6) & 63, low & 63) + micros)
 }
 
-/** A number with the fraction in its lowest bytes, biased so that it is never negative. */
+/**
+ * Creates a reader for a packed TIME. The fraction is in the lowest bytes, and the value is biased so that it is never
+ * negative.
+ */
 function packedTimeReader(digits: number): ValueReader {
   const size = FRACTION_BYTES[digits] ?? 0
   const unit = UNIT_BY_BYTES[size] ?? 0

@@ -33,18 +33,18 @@ export interface ReaderDeps extends LoggedTablesDeps, Dialect {
   readonly partition: SourceMap
   readonly replaced: ReplacedTables
   readonly rereads: Rereads
-  /** Null without `include.schema.changes`. */
+  /** Builds the schema change records. Null unless `include.schema.changes` is enabled. */
   readonly schemaChanges: SchemaChanges | null
   /** The incremental snapshot fields of the last offset. */
   readonly progress: SourceMap
   /** The names of the captured tables. */
   readonly tableNames: () => Promise<readonly string[]>
-  /** Supplies GTIDs to a cursor that has none and is at the start of a file. */
+  /** Starts GTID tracking for a cursor that has no GTID set yet and is at the start of a file. */
   readonly gainGtids: (cursor: LogCursor) => Promise<void>
   readonly log: Logger
 }
 
-/** A row of an event, or the statement that truncates a table. */
+/** Where a change comes from: one row of a rows event, or a TRUNCATE statement. */
 interface RowContext {
   readonly header: EventHeader
   readonly table: CapturedTable
@@ -75,12 +75,15 @@ export class ChangeReader {
   private readonly sessions: SessionSettings
   private readonly includesSource: Pattern
   private commitInfo: CommitInfo = { micros: 0, gtid: null, thread: null, query: null }
-  /** Newer servers log a transaction's timestamp in microseconds; otherwise each event has one in seconds. */
+  /**
+   * Whether the transaction has a microsecond timestamp, as on newer servers. Otherwise each event's timestamp in
+   * seconds is used.
+   */
   private hasExactTime = false
-  /** Whether the next statement has changed nothing. */
+  /** Whether the next statement in the binlog had no effect. */
   private isWithoutEffect = false
   private offset: SourceMap
-  /** The position of the last item, and where its change was made. */
+  /** The binlog position of the last emitted item, and the origin of its change. */
   private noted: BinlogPosition
   private origin: Origin
   private items: SourceItem[] = []
@@ -100,7 +103,7 @@ export class ChangeReader {
     this.taken = { position: start, progress: deps.progress }
   }
 
-  /** The end of what `read` has returned. */
+  /** The position after the last item that `read` has returned. */
   get reached(): Reached {
     return this.taken
   }
@@ -108,7 +111,7 @@ export class ChangeReader {
   /** Processes a batch of events. */
   async *read(events: readonly BinlogEvent[]): Items {
     for (const { header, data } of events) {
-      // What the server sends before the first event carries the timestamp of its file.
+      // Ignore the artificial events at the start of a dump, which carry the timestamp of the file.
       if (!this.hasExactTime && header.timestamp > 0 && header.end > 0)
         this.commitInfo = { ...this.commitInfo, micros: header.timestamp * SECOND }
       if (data.kind === 'rows') this.checkRows(data.rows, header)
@@ -116,7 +119,7 @@ export class ChangeReader {
       else if (data.kind === 'rows') yield* this.rows(data.rows, header)
       else if (data.kind !== 'query') await this.other(header, data)
       else if (this.cursor.isWithinTransaction && /^rollback$/i.test(data.sql)) this.commit(header)
-      // The rows of an XA transaction follow, as after `BEGIN`.
+      // `XA START` begins a transaction, just like `BEGIN`.
       else if (!this.cursor.isWithinTransaction && /^xa start\b/i.test(data.sql)) this.begin(header)
       else yield* this.query(header, data)
     }
@@ -127,7 +130,7 @@ export class ChangeReader {
     if (items.length > 0) yield items
   }
 
-  /** The offset also advances over changes of tables that are not captured. */
+  /** Advances the offset, even over changes to tables that are not captured. */
   private advanceTo(header: EventHeader): void {
     const { events, partition } = this.deps
     const endsTransaction = !this.cursor.isWithinTransaction
@@ -206,7 +209,7 @@ export class ChangeReader {
       case 'commit':
         return this.commit(header)
       case 'table':
-        // A transaction can begin with the statement that creates the table.
+        // Look up the table as of this event, because its CREATE statement may be in the same transaction.
         await this.tables.describe(data, () => ({ file: cursor.file, pos: header.end, gtids: cursor.gtidsAfter() }))
         return cursor.next()
       case 'statement':
@@ -245,7 +248,7 @@ export class ChangeReader {
     this.items.push(...(isNumbered ? deps.events.end({ ...at, timestampMs }) : [{ ...at, endsTransaction: true }]))
   }
 
-  /** A statement outside of a transaction commits implicitly. */
+  /** Handles a query event. Outside of a transaction, the statement commits implicitly. */
   private async *query(header: EventHeader, data: Extract<EventData, { readonly kind: 'query' }>): Items {
     const { cursor, deps } = this
     this.sessions.checkStatement(data, formatPosition(cursor.file, header))
@@ -280,7 +283,8 @@ export class ChangeReader {
     const source = (path: Path, snapshot: string): Row => this.buildSource(header, { path, snapshot, row: 0 })
     for (const table of tables)
       for await (const records of deps.replaced.resync(table, { coordinates, position, source })) {
-        // `CREATE TABLE … SELECT` comes before its rows. If one of them was delivered, so was the truncate event.
+        // `CREATE TABLE … SELECT` precedes its rows. If any of those rows was delivered before a restart, so was the
+        // truncate event.
         if (cursor.isResumed) continue
         this.items.push(...(cursor.isWithinTransaction ? records : asTransaction(records)))
         if (this.items.length > 0) yield this.take()
@@ -314,7 +318,7 @@ export class ChangeReader {
     const { cursor, deps } = this
     const known = this.tables.get(event.table)
     const skipped = cursor.skippedRows
-    // Transactions are numbered including what was delivered before a restart.
+    // Transaction metadata numbers every record, so rows delivered before a restart must still be counted.
     const isNumbered = deps.config['provide.transaction.metadata']
     let row = 0
     if (known !== null && (skipped !== Infinity || isNumbered) && this.isFromIncludedServer()) {
@@ -339,7 +343,7 @@ export class ChangeReader {
     return known !== null && this.deps.events.signals.has(known.table.path) ? known : null
   }
 
-  /** A signal takes effect before it becomes a record, so that the record's offset reflects it. */
+  /** Applies each signal before emitting its record, so that the record's offset reflects the signal. */
   private async applySignals(event: RowsEvent, header: EventHeader): Promise<void> {
     const { cursor, deps, snapshot } = this
     const { table, reader } = this.signals(event) as KnownTable

@@ -1,7 +1,9 @@
 import type { GtidSet } from '../binlog/gtid-set.ts'
 import { type BinlogPosition, gtidSet, startPosition } from '../binlog/position.ts'
 
-/** The delivered part of a transaction: events plus rows of the next event, or only a row count. */
+/**
+ * How much of a transaction was already delivered: a number of events plus rows of the next event, or just a row count.
+ */
 interface Skipped {
   readonly event: number
   readonly row: number
@@ -15,16 +17,21 @@ const NOTHING: Skipped = { event: 0, row: 0, rows: 0 }
  * events and rows, and the cursor determines what to skip when they are replayed.
  */
 export class LogCursor {
-  /** After the last delivered row, or the last completed transaction. */
+  /** The position after the last delivered row or completed transaction. */
   position: BinlogPosition
-  /** The current transaction, if it has a GTID. */
+  /** The GTID of the current transaction, if it has one. */
   gtid: string | null = null
   private readonly isMariaDb: boolean
   private done: GtidSet | null
-  /** The position within a partially delivered transaction. It applies once: to the transaction with its GTID, or without one to the next transaction. */
+  /**
+   * The resume position inside a partially delivered transaction. It is used once, for the transaction with the same
+   * GTID. If it has no GTID, it applies to the next transaction.
+   */
   private partial: BinlogPosition | null
   private skipped: Skipped = NOTHING
-  /** The number of rows of captured tables in the processed events. Unknown after an offset of an older version. */
+  /**
+   * The number of captured rows in the processed events. Undefined after resuming from an offset of an older release.
+   */
   private rows: number | undefined = 0
   /** The number of processed events in the transaction; null outside of transactions. */
   private event: number | null = null
@@ -47,7 +54,7 @@ export class LogCursor {
     return this.skipped !== NOTHING
   }
 
-  /** The file and the transactions before this one. */
+  /** The binlog file of the current transaction. */
   get file(): string {
     return this.base.file
   }
@@ -56,7 +63,7 @@ export class LogCursor {
     return this.base.gtids
   }
 
-  /** The completed transactions, including the current one. */
+  /** Returns the GTID set as it will be once the current transaction completes. */
   gtidsAfter(): string | null {
     if (this.gtid === null || this.base.gtids === null) return this.base.gtids
     const after = gtidSet(this.base.gtids, this.isMariaDb)
@@ -64,7 +71,7 @@ export class LogCursor {
     return after.toString()
   }
 
-  /** How many rows of the next event were delivered before; infinite if it was delivered as a whole. */
+  /** How many rows of the next event were already delivered. Infinity if the whole event was. */
   get skippedRows(): number {
     if (this.skipped.rows > 0) return Math.max(0, this.skipped.rows - (this.rows ?? 0))
     const event = this.event ?? 0
@@ -82,12 +89,12 @@ export class LogCursor {
     this.base = { ...this.base, gtids: this.done.toString() }
   }
 
-  /** The next transaction or statement has this GTID. */
+  /** Sets the GTID of the next transaction or statement. */
   setGtid(gtid: string | null): void {
     this.gtid = gtid
   }
 
-  /** A transaction begins with an event that ends at `end`. */
+  /** Starts a transaction. `end` is the file position after its first event. */
   begin(end: number | null = null): void {
     const { partial } = this
     const isSame = partial !== null && (partial.gtid === null || partial.gtid === this.gtid)
@@ -99,8 +106,8 @@ export class LogCursor {
   }
 
   /**
-   * Another server, or this one after a restore, may have logged the transaction as different events. Rows are then counted instead of events. An offset
-   * without a row count replays the whole transaction.
+   * Computes how much of a replayed transaction to skip. After a failover or restore, the transaction may consist of
+   * different events, so rows are counted instead. If the offset has no row count, the whole transaction is replayed.
    */
   private computeSkipped({ file, pos, gtid, event, row, rows = 0 }: BinlogPosition, end: number | null): Skipped {
     const isHere = end === null || (file === this.base.file && this.base.pos <= pos && pos <= end)
@@ -108,22 +115,23 @@ export class LogCursor {
     return rows === 0 ? NOTHING : { event: 0, row: 0, rows }
   }
 
-  /** Rows of the current event were delivered. */
+  /** Records that `rows` rows of the current event have been delivered. */
   markDelivered(rows: number): void {
     const done = this.rows === undefined ? {} : { rows: this.rows + rows }
     this.position = { ...this.base, gtid: this.gtid, event: this.event ?? 0, row: rows, ...done }
   }
 
-  /** An event of the transaction was processed. `rows` is how many rows of captured tables it had. */
+  /** Moves past an event of the transaction. `rows` is the number of captured rows in that event. */
   next(rows = 0): void {
     if (this.event !== null) this.event++
     if (this.rows !== undefined) this.rows += rows
   }
 
-  /** A transaction or a standalone statement is complete. */
+  /** Completes a transaction or a standalone statement. */
   commit(pos: number): void {
     if (this.gtid !== null) this.done?.add(this.gtid)
-    // Debezium also counts events after a standalone statement in MariaDB. That count does not apply to the next transaction.
+    // On MariaDB, Debezium's offsets keep counting events after a standalone statement. Discard that count, because it
+    // does not apply to the next transaction.
     if (this.partial?.gtid === null) this.partial = null
     this.base = startPosition(this.base.file, pos, this.done?.toString() ?? null)
     this.position = this.base
@@ -132,7 +140,7 @@ export class LogCursor {
     this.skipped = NOTHING
   }
 
-  /** The binlog has advanced outside of transactions. */
+  /** Advances the position over events outside of transactions. */
   advance(pos: number): void {
     if (this.event !== null || this.gtid !== null || pos === 0) return
     this.base = startPosition(this.base.file, pos, this.base.gtids)

@@ -31,10 +31,10 @@ export interface KnownTable {
 /** The maximum number of cached table maps. */
 const MAX_DESCRIPTIONS = 5_000
 
-/** The tables that the binlog describes before their rows. */
+/** Tracks the tables described by the binlog's table map events. */
 export class LoggedTables {
   private readonly deps: LoggedTablesDeps
-  /** Keyed by the text of the table map; null for tables that are not captured. */
+  /** The cached tables, keyed by the text of their table map. Null marks a table that is not captured. */
   private readonly described = new Map<string, KnownTable | null>()
   private readonly byId = new Map<number, KnownTable | null>()
 
@@ -42,7 +42,7 @@ export class LoggedTables {
     this.deps = deps
   }
 
-  /** Null for tables that are not captured. */
+  /** Returns the table with this binlog table ID, or null if it is not captured. */
   get(id: number): KnownTable | null {
     return this.byId.get(id) ?? null
   }
@@ -72,7 +72,10 @@ export class LoggedTables {
     return { table, reader: rowReader(table.shape, map, charsets), rowEnd }
   }
 
-  /** Applies a DDL statement. Returns its effects on captured tables, unless their rows were read after it. */
+  /**
+   * Applies a DDL statement, and returns its effects on captured tables. Tables that were already reread after the
+   * statement are omitted.
+   */
   applyDdl(statement: Statement, coordinates: BinlogCoordinates): readonly TableChange[] {
     const { versions } = this.deps
     const changes = versions.applyDdl(statement, coordinates)

@@ -8,9 +8,9 @@ import type { BinlogCoordinates } from '../tables/schema-history.ts'
 
 /** What a range of the binlog contains about a table. */
 export interface LookAheadResult {
-  /** A statement changes the table, or gives its name to another one. */
+  /** Whether a statement alters the table or replaces it with another table. */
   readonly isChanged: boolean
-  /** It has row events without column names. */
+  /** Whether the table has row events without column names. */
   readonly hasNamelessRows: boolean
 }
 
@@ -32,7 +32,9 @@ export async function lookAhead(path: Path, range: Range, deps: LookAheadDeps): 
   return preview
 }
 
-/** The names that receive another table's rows in a range of the binlog, each with the position after its statement. */
+/**
+ * Finds the tables that are replaced by other tables within a binlog range, each with the position after the statement.
+ */
 export async function* findSwaps(
   range: Range,
   deps: LookAheadDeps,

@@ -19,15 +19,18 @@ export interface ReplacedDeps extends RowsDeps, Dialect {
   readonly warnings: TableWarnings
   readonly rereads: Rereads
   readonly isMissedBySnapshot: (path: Path, statement: BinlogCoordinates) => boolean
-  /** Sets the task status; null when streaming resumes. */
+  /** Sets the task status to the current activity. Pass null when streaming resumes. */
   readonly setStatus: (activity: string | null) => Promise<void>
 }
 
 /** The statement that has changed a table. */
 export interface Cause {
-  /** The position after it. */
+  /** The binlog position after the statement. */
   readonly coordinates: BinlogCoordinates
-  /** The offset before it. All records have this one, so that a restart among them replays the statement. */
+  /**
+   * The offset before the statement. All resulting records carry it, so that a restart in between replays the
+   * statement.
+   */
   readonly position: SourcePosition
   /** The `source` field of the records. */
   readonly source: (path: Path, snapshot: 'false' | 'incremental') => Row
@@ -36,8 +39,11 @@ export interface Cause {
 type Records = AsyncGenerator<readonly SourceRecord[], void, void>
 
 /**
- * Resynchronizes a topic with its table after a statement that changed rows without row events: a truncate event, then the table's current rows.
- * They follow in chunks between the changes. Streaming waits only for a table without a key, and for one that the preceding snapshot should have read.
+ * Resynchronizes a topic with its table after a statement changed rows without logging row events. It emits a truncate
+ * event, then the table's current rows.
+ *
+ * The rows are normally read in chunks while streaming continues. Streaming pauses only for a table without a key, or
+ * one that the preceding snapshot missed.
  */
 export class ReplacedTables {
   private readonly deps: ReplacedDeps
@@ -55,7 +61,8 @@ export class ReplacedTables {
     if (kind === 'gone' || kind === 'altered') return
     const isSkipped = context.config['skipped.operations'].includes('t')
     const isChosen = snapshotFilter(context.config, events)(change)
-    // Without a truncate event, the remaining rows would not reveal which ones are gone.
+    // If rows were only removed and truncate events are skipped, rereading is useless: it would not reveal which rows
+    // are gone.
     const needsRows = kind !== 'created' && (kind !== 'reduced' || !isSkipped)
     if (hadTable && isSkipped) warnings.add(kind === 'reduced' ? 'partition' : 'former', path)
     if (needsRows && !isChosen) warnings.add('unread', path)
@@ -66,7 +73,7 @@ export class ReplacedTables {
     await this.deps.setStatus(null)
   }
 
-  /** A table that loses its key before its last chunk starts over. */
+  /** Restarts the reread of a table that loses its key before its last chunk. */
   private async *onAltered(change: TableChange, cause: Cause): Records {
     if (!this.deps.rereads.has(change.path) || !(await this.isKeyless(change.path))) return
     yield* this.read(change, cause, { truncates: true, withRows: true })
@@ -74,7 +81,7 @@ export class ReplacedTables {
   }
 
   private async isKeyless(path: Path): Promise<boolean> {
-    // This waits for the statement to complete: it is in the binlog before its result is visible.
+    // The lock waits for the statement to complete, because it reaches the binlog before its result is visible.
     await lockMetadata(this.deps.catalog, path)
     const [now] = await readTables(this.deps.catalog, path)
     return now?.shape.key.length === 0
@@ -95,11 +102,12 @@ export class ReplacedTables {
       return
     }
     await setStatus(`reading ${path.join('.')}, because a statement replaced its rows`)
-    // Only rows without a key need the exact position, which MySQL does not report without a lock.
+    // Lock only keyless tables. They need the exact binlog position, which MySQL reports only under a lock.
     const isLocked = !catalog.isMariaDb && withRows && isKeyless
     await using view = await openView(this.deps, { tables: (database) => readTables(database, path), isLocked })
     const isCovered = await this.storeColumns(change, { view, coordinates: cause.coordinates, withRows })
-    // Rows without a key do not replace those of an attempt that was interrupted.
+    // Also truncate when a keyless table is read again, because its rows would not overwrite those of the interrupted
+    // attempt.
     if (truncates || (withRows && isKeyless && change.isRepeated))
       yield this.truncation(path, change.shape ?? view.tables[0]?.shape ?? versions.known(path), cause)
     if (!withRows && !(isCovered && snapshotFilter(context.config, events)(change))) return
@@ -115,8 +123,11 @@ export class ReplacedTables {
   }
 
   /**
-   * Stores the table's columns as the view has them. Returns whether the view's rows supersede the changes before it, which are then skipped. They do if
-   * the columns of those changes are unknown, or if there is no key by which a consumer could detect duplicates.
+   * Stores the table's columns as the view sees them. Returns whether the view's rows supersede earlier changes, which
+   * are then skipped.
+   *
+   * That is the case if the columns of those changes are unknown, or if the table has no key by which consumers could
+   * detect duplicates.
    */
   private async storeColumns(
     { path, shape: known }: TableChange,

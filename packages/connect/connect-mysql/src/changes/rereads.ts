@@ -17,7 +17,10 @@ export interface RereadsDeps extends RowsDeps {
 
 /** The offset field with the remaining tables and the last key that was written. */
 const FIELD = 'replaced_tables'
-/** Lets the writes that a table swap blocked, and the migration tool's last statements, precede the first chunk. */
+/**
+ * The delay before the first chunk. It lets the writes blocked by a table swap, and the migration tool's last
+ * statements, finish first.
+ */
 const DELAY_MS = 500
 const RETRY_MS = 3_000
 const STATUS_MS = 1_000
@@ -33,15 +36,21 @@ export function rereadsAt(offset: SourceMap, log: Logger): IncrementalSnapshot {
 }
 
 /**
- * Rereads replaced tables in chunks between the changes. It is an incremental snapshot whose watermarks are binlog positions instead of signals: a chunk sees
- * all changes streamed before it, and is held until streaming reaches the binlog's end as of the read. Rows that change in between are dropped from it.
+ * Rereads replaced tables in chunks while streaming continues. This is an incremental snapshot that uses binlog
+ * positions as watermarks instead of signals.
+ *
+ * A chunk includes all changes streamed before it was read. It is held until streaming reaches the position where the
+ * binlog ended after the read, and rows that change in between are dropped from it.
  */
 export class Rereads {
-  /** Must be notified of changed rows and altered tables. */
+  /** The underlying incremental snapshot. The caller must notify it of changed rows and altered tables. */
   readonly snapshot: IncrementalSnapshot
   private readonly deps: RereadsDeps
   private reader: { readonly database: Database; readonly chunks: MySqlChunks } | null = null
-  /** The position that streaming must reach before the next step; null for the binlog's end at that time. */
+  /**
+   * The position that streaming must reach before the next step. If null, the next step uses the current end of the
+   * binlog.
+   */
   private awaited: BinlogCoordinates | null = null
   /** When the next step is due, in milliseconds of `performance.now()`; null if it waits for changes. */
   private dueMs: number | null = 0
@@ -78,7 +87,7 @@ export class Rereads {
     return status !== shown.status && (!isCounting || performance.now() - shown.atMs >= STATUS_MS)
   }
 
-  /** A part of the status; empty if nothing is left to read. */
+  /** Returns the progress text for the task status. Empty if nothing is left to read. */
   takeStatus(): string {
     this.shown = { status: this.status, atMs: performance.now() }
     return this.shown.status
@@ -97,7 +106,7 @@ export class Rereads {
     return this.snapshot.tables.includes(path.join('.'))
   }
 
-  /** Reads a table from its beginning, after the changes that are in the binlog now. */
+  /** Schedules a full reread of a table, which starts once streaming has passed the current end of the binlog. */
   request(path: Path): void {
     const name = path.join('.')
     this.cancel(path)
@@ -114,7 +123,10 @@ export class Rereads {
     if (this.written.table === name) this.written = { table: '', rows: 0 }
   }
 
-  /** Runs the step that is due once streaming has reached a position, which is null within a transaction. Returns the rows to write there. */
+  /**
+   * Runs the next step if it is due, and returns any rows to emit. `position` is the streaming position, or null inside
+   * a transaction.
+   */
   async step(position: BinlogCoordinates | null): Promise<ClosedWindow | null> {
     if (this.snapshot.table === null) return this.rest()
     if ((this.waitMs ?? 0) > 0) return null
@@ -135,7 +147,7 @@ export class Rereads {
     return null
   }
 
-  /** A table that cannot be read now is retried: its topic would lack rows without it. */
+  /** Reads the next chunk. A failure is retried rather than skipped, because the topic would otherwise lack rows. */
   private async read(): Promise<void> {
     try {
       await this.readChunk()
@@ -157,7 +169,7 @@ export class Rereads {
     const { database, chunks } = (this.reader ??= await this.connect())
     if (!(await seesAllLogged(database, this.deps.context)))
       throw new Error('a transaction in the binlog is not committed yet, for example a prepared XA transaction')
-    // If a table takes the name again, the binlog will show it.
+    // Skip a table that no longer exists. If it is recreated, the binlog will show that.
     const chunk = (await lockMetadata(database, parsePath(request.table.name))) ? await chunks.readChunk(request) : null
     if (chunk === null) return this.snapshot.skip()
     this.awaited = await loggedEnd(database)
@@ -172,7 +184,7 @@ export class Rereads {
   }
 }
 
-/** The fields of an offset for the progress of a row. */
+/** Serializes the progress of a reread into offset fields. */
 export function toOffsetFields(progress: SourceMap): SourceMap {
   return { [FIELD]: JSON.stringify(progress) }
 }

@@ -63,16 +63,16 @@ const CHANGE = struct(
 interface TableChange {
   readonly type: 'CREATE' | 'ALTER' | 'DROP'
   readonly path: Path
-  /** Null for a table that no longer exists. */
+  /** The table's new structure, or null if it no longer exists. */
   readonly shape: TableShape | null
   readonly charset: string | null
 }
 
 export interface SchemaChange {
-  /** Empty for statements that belong to no database. */
+  /** The database name, or empty if the statement belongs to no database. */
   readonly database: string
   readonly sql: string
-  /** Null for statements that change no table. */
+  /** The affected table, or null if the statement changes no table. */
   readonly table: TableChange | null
 }
 
@@ -81,7 +81,7 @@ export interface SchemaDeps {
   readonly config: MySqlConfig
   readonly versions: TableVersions
   readonly includes: (path: Path) => boolean
-  /** The character set that columns of a table have by default. */
+  /** Returns a table's default character set. */
   readonly charsetOf: (path: Path) => Promise<string>
 }
 
@@ -250,14 +250,14 @@ function toColumnStruct(column: ColumnShape, position: number, charset: string |
   }
 }
 
-/** The type as it was written, without what is in parentheses. */
+/** Returns the type name as written, without its parenthesized arguments. */
 function baseTypeName(type: string): string {
   const [word = ''] = /^[^(]+/.exec(type) ?? []
   const signs = type.includes('(') ? (/\)([^)]*)$/.exec(type)?.[1] ?? '') : ''
   return `${word}${signs}`.trim().toUpperCase()
 }
 
-/** Shapes store bit values as `latin1`. */
+/** Formats a BIT value as binary digits. A `ColumnShape` stores such a value as `latin1` bytes. */
 function formatBits(text: string | null): string | null {
   return text === null ? null : BigInt(`0x${Buffer.from(text, 'latin1').toString('hex') || '0'}`).toString(2)
 }

@@ -18,12 +18,12 @@ export interface SettingsDeps {
 const MAX_TEMPORARY = 10_000
 
 /**
- * A session can log less than the server's setting requires, if it overrides the setting or predates a change of it. What it omits is lost, so the
- * connector fails there with the reason.
+ * Detects sessions that log too little for change data capture, and fails with an explanation, because the omitted data
+ * is lost. This happens if a session overrides a binlog setting, or was opened before the setting changed.
  */
 export class SessionSettings {
   private readonly deps: SettingsDeps
-  /** By session. Only sessions with statement-based logging log these tables. */
+  /** The temporary tables of each session. They appear in the binlog only with statement-based logging. */
   private readonly temporary = new Set<string>()
 
   constructor(deps: SettingsDeps) {

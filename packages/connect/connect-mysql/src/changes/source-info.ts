@@ -34,7 +34,7 @@ export interface CommitInfo {
 
 interface RowOrigin {
   readonly path: Path
-  /** `false`, or where in a snapshot the row is. */
+  /** The `source.snapshot` marker: `false` for a streamed change, otherwise the row's position in the snapshot. */
   readonly snapshot: string
   readonly serverId: number
   readonly file: string
@@ -63,7 +63,7 @@ export class SourceInfo {
       sequence: null,
       ts_us: micros,
       ts_ns: BigInt(micros) * 1000n,
-      // Statements can belong to a whole database.
+      // The table is null for a statement that applies to a whole database.
       table: path[1] || null,
       server_id: serverId,
       gtid,

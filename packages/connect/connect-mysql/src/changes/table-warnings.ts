@@ -11,10 +11,13 @@ const WARNINGS = {
     'changes of a new table were skipped up to a snapshot of its rows, because their columns are unknown without binlog_row_metadata=FULL',
 }
 
-/** The maximum number of tables named per warning: the most recent ones. */
+/** A warning names at most this many tables, the most recent ones. */
 const MAX_NAMES = 10
 
-/** Warns in the log, and in the status until the task stops, when a topic differs from the history of its table. */
+/**
+ * Warns when a topic no longer matches its table's history. Warnings are logged, and stay in the task status until the
+ * task stops.
+ */
 export class TableWarnings {
   private readonly log: Logger
   private readonly tables = new Map<keyof typeof WARNINGS, readonly string[]>()

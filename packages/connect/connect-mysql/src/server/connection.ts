@@ -11,13 +11,19 @@ export type Cell = Buffer | null
 type Value = string | number | null
 
 /**
- * Settings for every session: UTF-8, UTC, values exactly as stored, no limit on result rows, and no implicitly open transactions. The server must also
- * wait while the connector is not reading, because of backpressure from the topics or because another connection reads ahead.
+ * Settings for every session: UTF-8, UTC, values exactly as stored, no limit on result rows, and no implicit
+ * transactions.
+ *
+ * The timeouts are long because the connector may stop reading for a while, under backpressure or while another
+ * connection reads ahead.
  */
 const SESSION = `SET NAMES utf8mb4, time_zone = '+00:00', sql_mode = '', wait_timeout = 31536000, lock_wait_timeout = 31536000,
   net_write_timeout = 31536000, sql_select_limit = 18446744073709551615, sql_big_selects = 1, autocommit = 1, completion_type = 'NO_CHAIN'`
 
-/** Timeouts meant for applications, which would abort a long snapshot on every attempt. MySQL and MariaDB have different ones; 0 disables them. */
+/**
+ * The MySQL and MariaDB timeouts to disable by setting them to 0. They are meant for applications, and would abort a
+ * long snapshot on every attempt.
+ */
 const LIMITS = [
   'max_statement_time',
   'max_execution_time',
@@ -26,24 +32,24 @@ const LIMITS = [
   'idle_write_transaction_timeout',
 ]
 
-/** Rows can be large. */
+/** The number of rows to read ahead. It is small because rows can be large. */
 const ROWS_AHEAD = 100
 
 interface ServerInfo {
   readonly version: string
-  /** `lower_case_table_names` */
+  /** The value of `lower_case_table_names`. */
   readonly names: number
 }
 
 /** A connection to the server. Its errors are `retriable` if the connection was lost. */
 export class Database implements AsyncDisposable {
   readonly isMariaDb: boolean
-  /** Database and table names are stored in lowercase, however statements spell them. */
+  /** Whether the server stores database and table names in lowercase, regardless of their spelling in statements. */
   readonly hasLowercaseNames: boolean
-  /** Such as 90704 for 9.7.4. */
+  /** The server version as a number, such as 90704 for 9.7.4. */
   private readonly version: number
   private readonly connection: Connection
-  /** Rejects the pending queries. The driver notifies only some of them when the connection closes. */
+  /** Callbacks that reject the pending queries. The driver does not reject all of them when the connection closes. */
   private readonly waiting = new Set<(error: Error) => void>()
 
   private constructor(connection: Connection, { version, names }: ServerInfo) {
@@ -59,7 +65,7 @@ export class Database implements AsyncDisposable {
 
   /** Whether this server executes a conditional comment, which begins with `!` and a version, or with `M!`. */
   readonly runsComment = (version: number, isMariaDbOnly: boolean): boolean => {
-    // MariaDB ignores comments for MySQL 5.7 and later.
+    // MariaDB ignores conditional comments that target MySQL 5.7 or later.
     if (this.isMariaDb && !isMariaDbOnly && version >= 50_700 && version < 100_000) return false
     return (this.isMariaDb || !isMariaDbOnly) && version <= this.version
   }
@@ -99,7 +105,7 @@ export class Database implements AsyncDisposable {
     if (known.length > 0) await this.run(`SET ${known.map(({ Variable_name: name }) => `${name} = 0`).join()}`)
   }
 
-  /** Numbers that would lose precision are returned as strings. */
+  /** Runs a query. Numbers that would lose precision are returned as strings. */
   async rows<Row = Record<string, Value>>(sql: string, values: readonly Value[] = []): Promise<readonly Row[]> {
     if (this.isClosed) throw closed()
     const { promise: ended, reject } = Promise.withResolvers<never>()
@@ -148,10 +154,10 @@ export class Database implements AsyncDisposable {
     return stream
   }
 
-  /** Pending operations are rejected. */
+  /** Closes the connection immediately, and rejects pending operations. */
   destroy(): void {
     this.connection.destroy()
-    // The driver only sends COM_QUIT, which a server does not read while it streams its binlog.
+    // Destroy the socket too. The driver only sends COM_QUIT, which a server does not read while it streams its binlog.
     this.plain.stream.destroy()
   }
 
@@ -201,7 +207,7 @@ async function openConnection(config: MySqlConfig, properties: Readonly<Record<s
   }
 }
 
-/** Null for a connection without TLS. */
+/** Returns the TLS options, or null if TLS is disabled. */
 export function sslOptions(config: MySqlConfig): SslOptions | null {
   const mode = config['database.ssl.mode']
   if (mode === 'disabled' || mode === 'disable') return null

@@ -20,12 +20,15 @@ const LOST = new Set([
   'ER_NET_READ_ERROR',
   'ER_NET_WRITE_INTERRUPTED',
 ])
-/** The driver has no name for this error of MariaDB. */
+/** MariaDB's error number for a killed connection. The driver has no name for it. */
 const CONNECTION_KILLED = 1927
-/** The driver uses one code for all TLS handshake errors, including certificate errors. */
+/**
+ * Matches network failures during the TLS handshake by message, because the driver gives them the same code as
+ * certificate errors.
+ */
 const BROKEN_HANDSHAKE = /socket disconnected|ECONNRESET|EPIPE|ETIMEDOUT/
 
-/** The name that the server gives an error; empty for others. */
+/** Returns an error's symbolic code, or an empty string if it has none. */
 export function errorCode(error: unknown): string {
   return (error as { readonly code?: string } | null)?.code ?? ''
 }

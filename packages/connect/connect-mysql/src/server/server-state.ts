@@ -30,14 +30,17 @@ export async function gtidsAt(
   return gtids
 }
 
-/** The GTID set before a file. Null if later transactions may have no GTID: MySQL begins a new file when `gtid_mode` changes, so only its last one is certain. */
+/**
+ * Returns the GTID set at the start of a binlog file, or null if later transactions may lack GTIDs. MySQL starts a new
+ * file when `gtid_mode` changes, so the mode is certain only for its newest file.
+ */
 export async function gtidsBefore(database: Database, file: string): Promise<string | null> {
   if (database.isMariaDb) return gtidsAt(database, { file, position: 4, executed: '' })
   if (!(await usesGtids(database)) || (await logStatus(database)).File !== file) return null
   const events = await database.rows<{ Event_type: string; Info: string }>('SHOW BINLOG EVENTS IN ? LIMIT 2', [file])
   const previous = events.find((event) => event.Event_type === 'Previous_gtids')
   if (previous === undefined) return null
-  // The event lacks the transactions of a backup that the server was restored from.
+  // Add `gtid_purged`, because the event omits the transactions of a backup that the server was restored from.
   const { purged } = await database.one<{ purged: string }>('SELECT @@GLOBAL.gtid_purged AS purged')
   return `${previous.Info},${purged}`
 }
@@ -54,7 +57,7 @@ interface LogStatus {
   readonly Executed_Gtid_Set?: string
 }
 
-/** MySQL 8.4 has a new name for the statement, and older servers do not know it. */
+/** Reads the binlog status. MySQL 8.4 renamed the statement, so this falls back to the old name on older servers. */
 async function logStatus(database: Database): Promise<LogStatus> {
   const rows = await database.rows<LogStatus>('SHOW BINARY LOG STATUS').catch((error: unknown) => {
     if ((error as { readonly code?: string }).code !== 'ER_PARSE_ERROR') throw error
@@ -100,7 +103,7 @@ async function readCollations(database: Database): Promise<readonly Collation[]>
     'SELECT ID AS id, CHARACTER_SET_NAME AS name FROM information_schema.COLLATIONS WHERE ID IS NOT NULL',
   )
   if (!database.isMariaDb) return plain
-  // Since MariaDB 10.10 there are collations for several character sets, each with its own ID.
+  // Since MariaDB 10.10, a collation can apply to several character sets, with a separate ID for each.
   const shared = await database
     .rows<Collation>(
       'SELECT ID AS id, CHARACTER_SET_NAME AS name FROM information_schema.COLLATION_CHARACTER_SET_APPLICABILITY',

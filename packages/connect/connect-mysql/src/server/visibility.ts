@@ -10,13 +10,16 @@ interface WaitContext {
   readonly signal: AbortSignal
 }
 
-/** Longer than a server waits for a semi-synchronous replica by default. */
+/** The maximum wait, chosen to exceed the server's default timeout for a semi-synchronous replica. */
 const MAX_WAIT_MS = 30_000
-/** For callers that can retry later. */
+/** A shorter wait, for callers that can retry later. */
 const SHORT_WAIT_MS = 1_000
 const POLL_MS = 10
 
-/** Begins a transaction, and returns a position of the binlog up to which it sees all changes. `hasLock`: the tables that it reads are locked. */
+/**
+ * Begins a transaction, and returns a binlog position up to which it sees all changes. Set `hasLock` if the tables to
+ * read are already locked.
+ */
 export async function beginView(
   database: Database,
   { hasLock, ...context }: WaitContext & { readonly hasLock: boolean },
@@ -32,15 +35,16 @@ export async function beginView(
     return startPosition(file, position, await gtidsAt(database, { file, position, executed: '' }))
   }
   const position = await currentPosition(database)
-  // The GTIDs of a position are those of visible transactions, and the locks of MySQL wait for commits.
+  // No wait is needed with GTIDs, which list only visible transactions, or with a lock, which already waited for
+  // commits.
   if (position.gtids === null && !hasLock) await awaitCommits(database, context)
   await begin()
   return position
 }
 
 /**
- * Begins a transaction that can read a table as it is once it is locked. With REPEATABLE READ, MySQL takes the read view at the first query of the catalog,
- * and rejects a table that is altered between that query and the lock.
+ * Begins a READ COMMITTED transaction, which sees a table as of the moment it is locked. With REPEATABLE READ, MySQL
+ * would take its read view at the first catalog query, and fail if the table is altered before the lock.
  */
 export async function beginReadCommitted(database: Database): Promise<void> {
   await database.run('SET TRANSACTION ISOLATION LEVEL READ COMMITTED')
@@ -51,7 +55,10 @@ async function status(database: Database, name: 'file' | 'position'): Promise<st
   return (await database.one<{ readonly Value: string }>(`SHOW STATUS LIKE 'binlog_snapshot_${name}'`)).Value
 }
 
-/** Called after a commit of this session: waits until everything before it in the binlog is visible. Only MySQL can be configured to commit out of order. */
+/**
+ * Waits until all transactions that precede this session's last commit in the binlog are visible. Only MySQL needs
+ * this, because it can be configured to commit out of order.
+ */
 export async function awaitEarlierCommits(database: Database, context: WaitContext): Promise<void> {
   if (database.isMariaDb) return
   const { ordered } = await database.one<{ ordered: number | string }>(
@@ -79,12 +86,15 @@ export async function preparedTransactions(database: Database): Promise<readonly
   return rows.map(({ data }) => String(data))
 }
 
-/** Waits for the currently prepared XA transactions to complete, with a timeout: their application may be gone. */
+/**
+ * Waits for the currently prepared XA transactions to complete. The wait is limited, because their application may be
+ * gone.
+ */
 export async function awaitPrepared(database: Database, context: WaitContext): Promise<void> {
   await waitFor(await completionCheck(() => preparedTransactions(database)), context)
 }
 
-/** Waits briefly until everything now in the binlog is visible. Returns whether it is. */
+/** Waits briefly for everything now in the binlog to become visible. Returns false on timeout. */
 export async function seesAllLogged(database: Database, context: WaitContext): Promise<boolean> {
   const areCommitted = database.isMariaDb ? await commitsUpToEnd(database) : await commitsInProgress(database)
   if (!(await waitFor(areCommitted, context, SHORT_WAIT_MS))) return false
@@ -100,7 +110,7 @@ async function commitsUpToEnd(database: Database): Promise<() => Promise<boolean
   }
 }
 
-/** Returns false on timeout. */
+/** Polls until `isDone` is true. Returns false on timeout. */
 async function waitFor(isDone: () => Promise<boolean>, { signal }: WaitContext, maxMs = MAX_WAIT_MS): Promise<boolean> {
   const endMs = performance.now() + maxMs
   while (!(await isDone())) {
@@ -117,7 +127,10 @@ async function completionCheck(list: () => Promise<readonly string[]>): Promise<
   return async () => first.size === 0 || !(await list()).some((one) => first.has(one))
 }
 
-/** Returns a check for whether the commits now in progress have completed. Those without a GTID can only be counted. */
+/**
+ * Returns a check for whether the commits now in progress have completed. Without GTIDs, commits cannot be identified,
+ * only counted.
+ */
 export async function commitsInProgress(database: Database): Promise<() => Promise<boolean>> {
   if (!(await usesGtids(database))) {
     const count = "SHOW GLOBAL STATUS LIKE 'Ongoing_anonymous_transaction_count'"

@@ -4,7 +4,7 @@ import { quotedName } from '../tables/catalog.ts'
 import type { ColumnShape, TableShape } from '../tables/shape.ts'
 import { selectList } from './columns.ts'
 
-/** How a key column is read as text, and compared with it again. */
+/** The SQL to read a key column as text, and to compare the column with such a text. */
 interface KeyColumn {
   readonly compared: string
   readonly text: string
@@ -31,7 +31,7 @@ function keyColumn({ name, type }: ColumnShape): KeyColumn {
   const { name: kind } = parseType(type)
   if (NUMBERED.includes(kind)) return { compared: `(${column} + 0)`, text: `${column} + 0`, literal: numberLiteral }
   if (NUMBERS.includes(kind)) return { compared: column, text: column, literal: numberLiteral }
-  // As text it would lose digits.
+  // Convert FLOAT to DOUBLE first, because its own text form loses digits.
   if (kind === 'float') return { compared: column, text: `${column} + 0E0`, literal: numberLiteral }
   if (BYTES.test(kind)) return { compared: column, text: `HEX(${column})`, literal: (value) => toHex(value, 'hex') }
   return { compared: column, text: column, literal: (value) => `_utf8mb4 ${toHex(value, 'utf8')}` }
@@ -44,7 +44,7 @@ export function amongKeys({ columns, key }: TableShape, keys: readonly RowKey[])
   return `(${parts.map(({ compared }) => compared).join()}) IN (${rows.join()})`
 }
 
-/** The queries that read a table sorted by some of its columns. The server compares their values. */
+/** Builds the queries that read a table in chunks, sorted by key columns. Only the server compares key values. */
 export class ChunkQuery {
   private readonly columns: readonly ColumnShape[]
   private readonly order: readonly KeyColumn[]
@@ -66,13 +66,13 @@ export class ChunkQuery {
     this.request = request
   }
 
-  /** The maximum key. */
+  /** Returns the query for the table's maximum key. */
   maxKey(): string {
     const notNull = this.order.map(({ compared }) => `${compared} IS NOT NULL`)
     return `SELECT ${this.keys()} ${this.from(notNull)} ORDER BY ${this.orderBy(' DESC')} LIMIT 1`
   }
 
-  /** The next rows. Each has its key before the columns. */
+  /** Returns the query for the next chunk. Each result row has the key first, then the columns. */
   rows(until: RowKey, size: number): string {
     const { after } = this.request
     const bounds = [...(after === null ? [] : [this.isAfter(after)]), `NOT ${this.isAfter(until)}`]
@@ -87,7 +87,10 @@ export class ChunkQuery {
     return this.order.map(({ compared }) => `${compared}${direction}`).join()
   }
 
-  /** `(a > 1 OR (a = 1 AND b > 2))`: servers use no index for `(a, b) > (1, 2)`. */
+  /**
+   * Builds the condition for rows after a key as `(a > 1 OR (a = 1 AND b > 2))`, because servers use no index for
+   * `(a, b) > (1, 2)`.
+   */
   private isAfter(key: RowKey): string {
     const compared = (operator: string, at: number): string => {
       const { compared: column, literal } = this.order[at] as KeyColumn

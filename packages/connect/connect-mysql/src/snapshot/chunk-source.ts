@@ -30,16 +30,16 @@ export interface ChunkDeps {
   readonly withOverrides?: boolean
 }
 
-/** Streaming is blocked while a chunk waits for its table. */
+/** The lock timeout. It is short because streaming is blocked while a chunk waits for its table. */
 export const LOCK_SECONDS = 1
-/** Conflicts with other sessions. After any other error the snapshot would skip the rest of the table. */
+/** Conflicts with other sessions, which are retried. Any other error makes the snapshot skip the rest of the table. */
 const RETRIABLE: ReadonlySet<string> = new Set(['ER_LOCK_WAIT_TIMEOUT', 'ER_LOCK_DEADLOCK', 'ER_TABLE_DEF_CHANGED'])
 
 /** Writes the signals of incremental snapshots, and reads their rows. */
 export class MySqlChunks implements ChunkSource {
   private readonly deps: ChunkDeps
   private readonly signals: string
-  /** The table of the last chunk. While it stays as it is, its records share their schemas. */
+  /** The table of the last chunk. It is reused while unchanged, so that its records share their schemas. */
   private table: CapturedTable | null = null
 
   constructor(deps: ChunkDeps) {
@@ -62,7 +62,10 @@ export class MySqlChunks implements ChunkSource {
     return { table: { path, columns: values.map(({ column }) => column), key: shape.key }, events }
   }
 
-  /** The table cannot be altered or swapped between reading its columns and reading its rows. */
+  /**
+   * Reads a chunk under a lock, so that the table cannot be altered or swapped between reading its columns and its
+   * rows.
+   */
   async readChunk(request: ChunkRequest): Promise<Chunk | null> {
     const { database } = this.deps
     await database.run(`SET @millrace_wait = @@lock_wait_timeout, lock_wait_timeout = ${LOCK_SECONDS}`)

@@ -1,7 +1,10 @@
 import { quotedName } from '../tables/catalog.ts'
 import type { ColumnShape } from '../tables/shape.ts'
 
-/** The columns of a SELECT, by name: `*` would omit invisible ones. FLOAT would lose digits as text. */
+/**
+ * Builds an explicit select list, because `*` omits invisible columns. FLOAT columns are converted so that their text
+ * keeps all digits.
+ */
 export function selectList(columns: readonly ColumnShape[]): string {
   return columns
     .map(({ name, type }) => {

@@ -5,9 +5,9 @@ import { errorCode } from '../server/errors.ts'
 import type { Path } from '../statements/alter-table.ts'
 import { quotedName } from '../tables/catalog.ts'
 
-/** The user lacks the privilege to lock tables, as on managed servers. */
+/** Errors that mean the user may not lock tables, as is common on managed servers. */
 const DENIED = ['ER_SPECIFIC_ACCESS_DENIED_ERROR', 'ER_ACCESS_DENIED_ERROR', 'ER_DBACCESS_DENIED_ERROR']
-/** A long transaction blocked the lock, or a table is gone since it was listed. */
+/** Errors to retry: a long transaction blocked the lock, or a table was dropped after it was listed. */
 const RETRIABLE = ['ER_LOCK_WAIT_TIMEOUT', 'ER_NO_SUCH_TABLE', 'ER_BAD_DB_ERROR']
 const FIRST_WAIT_SECONDS = 1
 /** The backoff after a failed attempt, as a multiple of the time for which it blocked writes. */
@@ -26,7 +26,8 @@ export class SnapshotLock {
   }
 
   /**
-   * Locks the captured tables. While it waits for a long transaction, all writers queue behind it, so it times out quickly and retries after a backoff.
+   * Locks the captured tables. Writers queue behind a lock request that waits for a long transaction, so each attempt
+   * times out quickly and is retried after a backoff.
    */
   async take(tables: () => Promise<readonly Path[]>, signal: AbortSignal): Promise<void> {
     const maxSeconds = Math.max(FIRST_WAIT_SECONDS, Math.ceil(this.config['snapshot.lock.timeout.ms'] / 1000))
@@ -57,7 +58,10 @@ export class SnapshotLock {
     }
   }
 
-  /** This also waits for read-only queries, and blocks access to their tables, so it is the fallback. */
+  /**
+   * Takes the global read lock. This is only a fallback, because it also waits for read-only queries and blocks access
+   * to their tables.
+   */
   private async lockServer(): Promise<void> {
     try {
       await this.database.run('FLUSH TABLES WITH READ LOCK')

@@ -27,13 +27,15 @@ import { openView } from './view.ts'
 
 export interface SnapshotDeps extends RowsDeps {
   readonly source: SourceInfo
-  /** Null without `include.schema.changes`. */
+  /** Builds the schema change records. Null unless `include.schema.changes` is enabled. */
   readonly schemaChanges: SchemaChanges | null
   readonly versions: TableVersions
   readonly partition: SourceMap
   readonly rereadBinlog: RereadBinlog
   readonly includes: (path: Path) => boolean
-  /** Where streaming starts after an interrupted snapshot; null if there was none. */
+  /**
+   * The start position of an earlier, interrupted snapshot, from which streaming must begin. Null if there was none.
+   */
   readonly since: BinlogPosition | null
 }
 
@@ -50,17 +52,17 @@ export class Snapshot {
   private seen!: BinlogPosition
   private readonly deps: SnapshotDeps
   private readonly commitInfo: CommitInfo = { micros: Date.now() * 1000, gtid: null, thread: null, query: null }
-  /** The offset of all rows. It marks the snapshot as incomplete. */
+  /** The offset that the snapshot rows carry. It marks the snapshot as incomplete. */
   private offset: SourceMap = {}
   private readonly marked = new MarkedRows<CapturedTable>()
-  /** By table name, the end of the binlog when the table had been read. */
+  /** For each table, the end of the binlog at the time its read finished. */
   private readonly ends = new Map<string, BinlogCoordinates>()
 
   constructor(deps: SnapshotDeps) {
     this.deps = deps
   }
 
-  /** Without rows, it only stores the table structures. */
+  /** Runs the snapshot. If `withRows` is false, it only stores the table structures. */
   async *read({ withRows }: { readonly withRows: boolean }): Items {
     const { context, events, versions, partition } = this.deps
     context.status('waiting for the snapshot locks')
@@ -77,7 +79,7 @@ export class Snapshot {
     const sourceOffset = toOffset(position, { serverId: 0, seconds: Math.floor(this.commitInfo.micros / SECOND) })
     this.offset = { ...sourceOffset, snapshot: 'INITIAL' }
     for (const { path, shape } of tables) versions.add(path, shape, this.seen)
-    // After a crash, this gives the next snapshot the position of the first rows, and the structure of their tables.
+    // Store the position and table structures before any rows, because the next snapshot needs them after a crash.
     yield [...versions.changes(), { sourcePartition: partition, sourceOffset: this.offset, endsTransaction: true }]
     if (this.deps.schemaChanges !== null)
       yield asTransaction(await this.statements(database, tables, this.deps.schemaChanges))
@@ -87,13 +89,19 @@ export class Snapshot {
     context.log.info({ tables: tables.length, rows: this.marked.count, position: sourceOffset }, 'snapshot done')
   }
 
-  /** Whether a statement has replaced a table after the snapshot began and before it read the table, so that it has not seen the right rows. */
+  /**
+   * Whether the snapshot may have missed a table's rows, because the statement replaced the table after the snapshot
+   * began but before it was read.
+   */
   hasMissed(path: Path, statement: BinlogCoordinates): boolean {
     const end = this.ends.get(path.join('.'))
     return end !== undefined && isReached(statement, end) && !isReached(statement, this.seen)
   }
 
-  /** If no streaming follows, nothing else would detect that rows are missing. */
+  /**
+   * Throws if a table was replaced during the snapshot. Needed when no streaming follows, because nothing else would
+   * detect the missing rows.
+   */
   private async failIfTablesMissed(): Promise<void> {
     const { catalog, context, rereadBinlog } = this.deps
     const { runsComment, hasLowercaseNames } = catalog
@@ -132,8 +140,8 @@ export class Snapshot {
   }
 
   /**
-   * The position from which the binlog is read after the snapshot. After an interrupted snapshot it is the beginning of that one: the topics may have rows from it
-   * that were deleted since.
+   * Returns the position where streaming starts. After an interrupted snapshot, this is that snapshot's position,
+   * because it may have emitted rows that have since been deleted.
    */
   private async start(database: Database): Promise<BinlogPosition> {
     const { since, context } = this.deps

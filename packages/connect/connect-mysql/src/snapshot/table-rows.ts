@@ -23,16 +23,19 @@ const BATCH = 1_000
 const BATCH_BYTES = 1 << 20
 
 /**
- * The rows of a table as the transaction of a view sees them, in batches. The server rejects reads of a table that was rebuilt since the transaction began.
- * Its current rows are read instead: the changes since the view began follow in any case. A dropped table has none. If the table was
- * replaced, rows may be missing here; they are read when the replacement appears in the binlog.
+ * Reads a table's rows in batches, as the snapshot transaction sees them. If the table has changed since that
+ * transaction began:
+ * - A rebuilt table cannot be read in the transaction, so its current rows are read. Streaming replays the changes in
+ *   between anyway.
+ * - A dropped table yields no rows.
+ * - A replaced table may lack rows here. They are read when the replacement appears in the binlog.
  */
 export async function* tableRows(
   database: Database,
   path: Path,
   deps: RowsDeps,
 ): AsyncGenerator<readonly TableRow[], void, void> {
-  // The rollback to the savepoint lets others alter this table while the next ones are read.
+  // Rolling back to this savepoint releases the table's lock, so that it can be altered while later tables are read.
   await database.run('SAVEPOINT millrace')
   let isRejected = false
   try {

@@ -15,7 +15,7 @@ export interface ViewDeps {
 export interface ViewOptions {
   /** Reads the tables that the view is for. */
   readonly tables: (database: Database) => Promise<readonly CurrentTable[]>
-  /** Whether to block writes while it begins, if `snapshot.locking.mode` allows it. */
+  /** Whether to block writes while the view is opened, if `snapshot.locking.mode` allows it. */
   readonly isLocked: boolean
 }
 
@@ -23,11 +23,11 @@ export interface ViewOptions {
 export interface View extends AsyncDisposable {
   readonly database: Database
   readonly position: BinlogPosition
-  /** As they are at the position. */
+  /** The table structures at the view's position. */
   readonly tables: readonly CurrentTable[]
 }
 
-/** How often a view without locks is retried because a table was altered concurrently. */
+/** The maximum number of attempts to open a view without locks while tables are being altered. */
 const MAX_ATTEMPTS = 5
 
 const PREPARED =
@@ -37,11 +37,12 @@ export async function openView({ context, connect }: ViewDeps, options: ViewOpti
   const mode = context.config['snapshot.locking.mode']
   await using stack = new AsyncDisposableStack()
   const database = stack.use(await connect())
-  // With a binlog, MariaDB blocks DDL on a table until the transaction ends. Without the privilege for this setting, the DDL has to wait.
+  // Disable binary logging for this session, or MariaDB blocks DDL on the tables until the transaction ends. If the
+  // user lacks the privilege, DDL just has to wait.
   if (database.isMariaDb) await database.run('SET sql_log_bin = 0').catch(() => undefined)
   const hasLock = options.isLocked && mode !== 'none' && mode !== 'minimal_at_least_once'
   const lock = hasLock ? new SnapshotLock(stack.use(await connect()), context.config, context.log) : null
-  // MySQL's locks wait for prepared transactions on their tables.
+  // MySQL's table locks already wait for prepared transactions, so no separate wait is needed with them.
   const waitsForPrepared = database.isMariaDb || !hasLock
   if (waitsForPrepared) await awaitPrepared(database, context)
   await lock?.take(async () => (await options.tables(database)).map(({ path }) => path), context.signal)

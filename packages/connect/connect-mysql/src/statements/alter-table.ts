@@ -6,23 +6,32 @@ import { splitAtCommas, type Token, Tokens } from './tokens.ts'
 
 export type Path = readonly [database: string, table: string]
 
-/** A column while a statement changes its table. All clauses name it as it was before the statement, so that two columns can swap their names. */
+/**
+ * A column of a table that is being altered. All clauses refer to it by its original name, so two columns can swap
+ * names.
+ */
 interface DraftColumn {
-  /** Null for a column that the statement adds. */
+  /** The column's name before the statement, or null if the statement adds it. */
   readonly old: string | null
   now: ColumnShape
 }
 
-/** A table while a statement changes it. */
+/** The working copy of a table while a statement's clauses are applied. */
 interface Draft {
   columns: DraftColumn[]
-  /** The lowercase names that `IF NOT EXISTS` finds: those before the statement, even if it drops them, and those that it adds. */
+  /**
+   * The lowercase column names that `IF NOT EXISTS` treats as existing: the original columns, even if dropped, and the
+   * added ones.
+   */
   readonly names: Set<string>
   key: readonly DraftColumn[]
   hasPrimaryKey: boolean
-  /** The default for columns that specify none; null if it is unknown. */
+  /** The table's default character set, or null if it is unknown. */
   charset: string | null
-  /** Column positions and then keys refer to columns by their new names, so these steps run after all renames. */
+  /**
+   * Deferred steps that reposition columns and then set keys. They run after all renames, because they use the new
+   * column names.
+   */
   readonly moves: (() => void)[]
   readonly keys: (() => void)[]
 }
@@ -45,7 +54,7 @@ export function applyAlter(shape: TableShape, clauses: readonly (readonly Token[
   const draft: Draft = { columns, names, key, hasPrimaryKey, charset: shape.charset ?? null, moves: [], keys: [] }
   for (const clause of clauses) alter(draft, new Tokens(clause))
   for (const step of [...draft.moves, ...draft.keys]) step()
-  // MariaDB adds columns of a period to the key by itself.
+  // MariaDB may implicitly add a period's columns to the key, so the key is no longer certain.
   const hasPeriod = clauses.some((clause) => new Tokens(clause).skip('ADD', 'PERIOD', 'FOR'))
   return {
     columns: draft.columns.map(({ now }) => now),
@@ -81,13 +90,16 @@ function alter(draft: Draft, from: Tokens): void {
   else changeCharset(draft, from)
 }
 
-/** Returns whether the clause has `IF EXISTS` or `IF NOT EXISTS`. */
+/** Skips the optional `COLUMN` keyword. Returns whether `IF EXISTS` or `IF NOT EXISTS` followed. */
 function skipColumn(from: Tokens): boolean {
   from.skip('COLUMN')
   return from.skip('IF', 'NOT', 'EXISTS') || from.skip('IF', 'EXISTS')
 }
 
-/** `period`, `system` and `vector` alone are valid column names. */
+/**
+ * The keywords that start something other than a column. On their own, `period`, `system` and `vector` are valid column
+ * names.
+ */
 const NO_COLUMN = [
   'INDEX',
   'KEY',
@@ -134,7 +146,7 @@ function addColumn(draft: Draft, from: Tokens): void {
   if (isKey) draft.keys.push(() => addKey(draft, [added], isPrimary))
 }
 
-/** Moves a column after the one with this name: empty for the first position, null for the last. */
+/** Moves a column after the column named `after`. An empty name means first, and null means last. */
 function moveColumn(draft: Draft, column: DraftColumn, after: string | null): void {
   const { columns } = draft
   const at = after === null ? columns.length : after === '' ? 0 : columnIndex(columns, after) + 1
@@ -147,7 +159,7 @@ function keyColumns({ columns }: Draft, from: Tokens): readonly DraftColumn[] {
   return splitAtCommas(from.group() ?? []).flatMap(([name]) => columns[columnIndex(columns, name?.text ?? '')] ?? [])
 }
 
-/** A primary key stays until it is dropped. */
+/** Applies a new key, unless the table already has a primary key. */
 function addKey(draft: Draft, columns: readonly DraftColumn[], isPrimary: boolean): void {
   if (draft.hasPrimaryKey) return
   draft.key = columns
@@ -176,7 +188,7 @@ function columnIndex(columns: readonly DraftColumn[], name: string): number {
   return columns.findIndex(({ now }) => now.name.toLowerCase() === name.toLowerCase())
 }
 
-/** The column that had a name before the statement. */
+/** Finds a column by the name that it had before the statement. */
 function columnAt({ columns }: Draft, name: string): DraftColumn | null {
   return columns.find(({ old }) => old?.toLowerCase() === name.toLowerCase()) ?? null
 }
@@ -188,7 +200,7 @@ function redefine(draft: Draft, from: Tokens): void {
   if (changed !== null) return replace(draft, changed, from)
   const name = from.next?.text.toLowerCase() ?? ''
   if (isConditional || !draft.names.has(name)) return
-  // MariaDB lets a statement redefine a column that it adds, and adds it again.
+  // MariaDB lets a statement modify a column that it has just added, and treats that as adding it again.
   draft.moves.push(() => {
     draft.columns = draft.columns.filter(({ now }) => now.name.toLowerCase() !== name)
   })
@@ -207,7 +219,7 @@ function replace(draft: Draft, changed: DraftColumn, from: Tokens): void {
   draft.keys.push(() => {
     if (isKey) addKey(draft, [changed], isPrimary)
     const isOptional = column.isOptional && !draft.key.includes(changed)
-    // A column without a character set gets that of its table, whatever it had before.
+    // A column that is redefined without a character set gets the table's default, not its previous one.
     changed.now = { ...changed.now, isOptional, charset: changed.now.charset ?? draft.charset }
   })
 }
@@ -238,16 +250,16 @@ function changeDefault(draft: Draft, from: Tokens): void {
   else if (from.skip('DROP', 'DEFAULT')) column.now = { ...now, default: null }
 }
 
-/** `CONVERT TO CHARACTER SET` changes the columns, too; otherwise only new ones get the character set. */
+/** Changes the table's default character set. Only `CONVERT TO CHARACTER SET` also converts existing columns. */
 function changeCharset(draft: Draft, from: Tokens): void {
   const converts = from.skip('CONVERT', 'TO')
   const found = tableCharset(from)
   if (found === null) return
-  // The database's default, which the statement does not name.
+  // `DEFAULT` means the database's character set, which is unknown here.
   draft.charset = found === 'default' ? null : found
   if (!converts) return
   const { charset } = draft
-  // This includes the columns that the same statement adds.
+  // Defer the conversion, so that it includes columns that the same statement adds.
   draft.keys.push(() => {
     for (const column of draft.columns) {
       const { name } = parseType(column.now.type)

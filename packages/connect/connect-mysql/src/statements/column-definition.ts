@@ -5,14 +5,14 @@ import type { Token, Tokens } from './tokens.ts'
 
 export interface ColumnDefinition {
   readonly column: ColumnShape
-  /** The column is the primary key, or UNIQUE and NOT NULL. */
+  /** Whether the column is the primary key, or UNIQUE and NOT NULL. */
   readonly isKey: boolean
   readonly isPrimary: boolean
   /** The preceding column; empty for the first position, and null if the statement does not specify one. */
   readonly after: string | null
 }
 
-/** Reads the name, the type and the attributes of a column. The character set is null if it is that of the table. */
+/** Reads a column's name, type and attributes. The character set is null if the column inherits the table's. */
 export function readColumn(from: Tokens): ColumnDefinition {
   const name = from.name() ?? ''
   const isNational = /^(?:national|nchar|nvarchar)$/i.test(from.next?.text ?? '')
@@ -39,7 +39,7 @@ export function readColumn(from: Tokens): ColumnDefinition {
   }
 }
 
-/** The names of types that have several words, the longer ones first. */
+/** The multi-word type names, longest first. */
 const LONG_NAMES = [
   ['DOUBLE PRECISION', 'double'],
   ['NATIONAL CHARACTER VARYING', 'varchar'],
@@ -63,7 +63,7 @@ function readSignedness(from: Tokens): string {
   return from.skip('ZEROFILL') ? ' zerofill' : ''
 }
 
-/** The server strips trailing spaces from labels. */
+/** Formats a token of a type. ENUM and SET labels lose their trailing spaces, as they do on the server. */
 function formatToken({ kind, text }: Token): string {
   return kind === 'text' ? `'${text.replace(/ +$/, '').replaceAll('\\', '\\\\').replaceAll("'", "''")}'` : text
 }
@@ -89,7 +89,7 @@ function readAttributes(from: Tokens, type: SqlType): Attributes {
   while (from.next !== null) {
     if (from.skip('NOT', 'NULL')) found.isOptional = false
     else if (from.skip('SERIAL', 'DEFAULT', 'VALUE')) found.isNumbered = true
-    // Neither a primary key nor the column's default.
+    // Skip these phrases, so that their second word is not mistaken for a primary key or a column default.
     else if (from.skip('UNIQUE', 'KEY') || from.skip('SET', 'DEFAULT')) continue
     else if (from.skip('REFERENCES')) from.name()
     else if (from.skip('DEFAULT')) found.default = readDefault(from, type)
@@ -115,7 +115,7 @@ export function collationCharset(collation: string): string {
   return name === 'utf8' ? 'utf8mb3' : name
 }
 
-/** The character set among the options of a table; null if it is absent. */
+/** Finds the character set in a table's options, or returns null if there is none. */
 export function tableCharset(from: Tokens): string | null {
   while (from.next !== null) {
     const isName = from.skip('CHARSET') || from.skip('CHAR', 'SET') || from.skip('CHARACTER', 'SET')

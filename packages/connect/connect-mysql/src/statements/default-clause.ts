@@ -20,13 +20,14 @@ export function readDefault(from: Tokens, type: SqlType): string | null {
   const word = hasString && /^[bx]$/i.test(token.text) ? `0${token.text}${readStrings(from)}` : token.text
   if (/^0(?:b[01]*|x[\da-f]*)$/i.test(word)) return sign + fromBytes(literalBytes(word), type)
   if (/^[\d.]/.test(word)) return fromNumber(sign + word, type)
-  // A word before a literal is its character set or type. Otherwise it is a function or column, which MariaDB allows without parentheses.
+  // A word before a literal names its character set or type. Any other word is a function or column, which MariaDB
+  // allows without parentheses.
   return hasString || (word.startsWith('_') && /^(?:0[bx]|[bx]$)/i.test(from.next?.text ?? ''))
     ? readDefault(from, type)
     : null
 }
 
-/** Adjacent strings are one literal. */
+/** Reads adjacent string literals, which SQL concatenates. */
 function readStrings(from: Tokens): string {
   let text = ''
   while (from.next?.kind === 'text') text += from.take()?.text ?? ''
@@ -39,9 +40,9 @@ function fromString(text: string, type: SqlType): string {
 
 function fromNumber(text: string, type: SqlType): string | null {
   if (type.name === 'bit') return /^\d+$/.test(text) ? hexBytes(BigInt(text).toString(16)).toString('latin1') : null
-  // The string '0' is the year 2000.
+  // Write the number 0 as '0000', because the string '0' would mean the year 2000.
   if (type.name === 'year' && Number(text) === 0) return '0000'
-  // A number selects labels by position or by name, depending on the server.
+  // A numeric ENUM or SET default is ambiguous: depending on the server, it selects labels by position or by name.
   if (type.labels.length > 0) return null
   return text.replace(/^(-?)0*(?=\d)/, '$1').replace(/(?<=^-?)\./, '0.')
 }

@@ -4,29 +4,32 @@ import { readPath, type Statement } from './statement.ts'
 import { Tokens } from './tokens.ts'
 
 /**
- * What a statement does to the table behind a name.
+ * What a statement does to the table with a given name.
  *
- * | kind | afterwards the name has |
+ * | kind | afterwards the name refers to |
  * |---|---|
- * | `alterEffects` | the same table with the same rows |
- * | `createEffect` | a new table, all of whose rows follow in the binlog |
- * | `moved` | another table, with rows that the binlog does not have under this name |
- * | `refilled` | the same table, with rows that the binlog does not have |
- * | `reduced` | the same table, without rows whose deletion the binlog does not have |
- * | `dropEffect` | no table |
+ * | `altered` | the same table with the same rows |
+ * | `created` | a new table, all of whose rows follow in the binlog |
+ * | `moved` | another table, whose rows were not logged under this name |
+ * | `refilled` | the same table, with added rows that were not logged |
+ * | `reduced` | the same table, minus rows whose deletion was not logged |
+ * | `gone` | no table |
  */
 export interface Effect {
   readonly kind: 'altered' | 'created' | 'moved' | 'refilled' | 'reduced' | 'gone'
   readonly path: Path
-  /** The name that the table with these columns had before the statement. */
+  /** The table that the columns come from, by its name before the statement. */
   readonly from: Path | null
   /** Derives the new columns from those of `from`; null if they are unknown. */
   readonly shape: (before: TableShape | null) => TableShape | null
-  /** The same statement has taken a table away from the name. */
+  /** Set if the same statement renamed or dropped the table that had this name. */
   readonly isSwap?: true
 }
 
-/** One effect for each name that a statement changes. `known` are the tables that `DROP DATABASE` may drop. */
+/**
+ * Returns one effect for each table name that a statement changes. `known` lists the tables that `DROP DATABASE` may
+ * drop.
+ */
 export function computeEffects(statement: Statement, known: () => readonly Path[]): readonly Effect[] {
   switch (statement.kind) {
     case 'truncate':
@@ -65,7 +68,10 @@ function createEffect({ table, like, parts, charset, isReplacing }: Extract<Stat
   return { kind: 'created', path: table, from: like, shape, ...(isReplacing && { isSwap: true }) }
 }
 
-/** The server renames one pair at a time, so a table can pass through several names. */
+/**
+ * Computes the net effect of `RENAME TABLE`. The server renames one pair at a time, so a table can pass through several
+ * names.
+ */
 function renameEffects(pairs: readonly (readonly [from: Path, to: Path])[]): readonly Effect[] {
   const effects = new Map<string, Effect>()
   for (const [from, path] of pairs) {
@@ -74,13 +80,13 @@ function renameEffects(pairs: readonly (readonly [from: Path, to: Path])[]): rea
     const isSwap = isLeftFirst(pairs, path)
     effects.set(path.join('.'), { kind: 'moved', path, from: origin, shape: same, ...(isSwap && { isSwap }) })
   }
-  // A temporary name in a swap has no table before or after.
+  // Omit the temporary name in a swap, which has no table before or after the statement.
   return [...effects.values()].filter(({ kind, path, from }) =>
     kind === 'gone' ? isLeftFirst(pairs, path) : !isSamePath(from as Path, path),
   )
 }
 
-/** Whether a table gives up a name before another one takes it. */
+/** Whether the name first appears as the source of a rename, which means that it had a table before the statement. */
 function isLeftFirst(pairs: readonly (readonly [from: Path, to: Path])[], path: Path): boolean {
   return pairs.flat().findIndex((one) => isSamePath(one, path)) % 2 === 0
 }
@@ -91,7 +97,10 @@ function alterEffects({ table, to, clauses }: Extract<Statement, { kind: 'alter'
   return partitionEffects(table, new Tokens(clauses[0] ?? [])) ?? [{ kind: 'altered', path: table, from: table, shape }]
 }
 
-/** Clauses that move or delete the rows of whole partitions and tablespaces. They stand alone in their statement. Null for others. */
+/**
+ * Returns the effects of a clause that moves or deletes the rows of whole partitions or tablespaces, or null for other
+ * clauses. Such a clause is always the only one in its statement.
+ */
 function partitionEffects(table: Path, clause: Tokens): readonly Effect[] | null {
   const kept = (kind: Effect['kind'], path = table): Effect => ({ kind, path, from: path, shape: same })
   const other = (): Path => {

@@ -3,7 +3,7 @@ import { readPath } from './statement.ts'
 import { type RunsComment, Tokens, tokenize } from './tokens.ts'
 
 const MODIFIERS = ['LOW_PRIORITY', 'HIGH_PRIORITY', 'DELAYED', 'QUICK', 'IGNORE', 'INTO', 'FROM']
-/** What can follow the only table of an `UPDATE` or `DELETE`, after its alias. */
+/** The keywords that can follow the table name and alias in a single-table `UPDATE` or `DELETE`. */
 const AFTER_TABLE = ['SET', 'WHERE', 'ORDER', 'LIMIT', 'PARTITION', 'RETURNING', 'FOR']
 
 /**
@@ -31,7 +31,7 @@ export function changedTable(sql: string, database: string, runsComment: RunsCom
     case 'CREATE':
       return filledTable(from, database)
     case 'WITH':
-    // A function that changes rows.
+    // SELECT and DO are logged only if they call a function that changes rows.
     case 'SELECT':
     case 'DO':
       return 'unknown'
@@ -51,7 +51,7 @@ function isOnly(from: Tokens): boolean {
   return from.name() !== null && isEnd()
 }
 
-/** `CREATE TABLE … SELECT`. Where rows are logged, the statement is in the binlog without the query. */
+/** Returns the table that `CREATE TABLE … SELECT` fills. With row-based logging, the binlog omits the SELECT part. */
 function filledTable(from: Tokens, database: string): Path | null {
   from.skip('OR', 'REPLACE')
   if (!from.skip('TABLE')) return null

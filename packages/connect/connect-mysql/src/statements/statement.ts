@@ -15,13 +15,13 @@ export type Statement =
   | {
       readonly kind: 'create'
       readonly table: Path
-      /** With `IF NOT EXISTS`, MySQL logs the statement even if the table exists. */
+      /** Whether the statement has `IF NOT EXISTS`. MySQL then logs it even if the table exists. */
       readonly isConditional: boolean
-      /** `CREATE OR REPLACE` */
+      /** Whether the statement is `CREATE OR REPLACE`. */
       readonly isReplacing: boolean
       readonly like: Path | null
       readonly parts: readonly (readonly Token[])[]
-      /** The default for columns that specify none. */
+      /** The table's default character set. */
       readonly charset: string | null
     }
   | { readonly kind: 'drop'; readonly tables: readonly Path[]; readonly isConditional: boolean }
@@ -51,7 +51,7 @@ const CHANGING = /\b(?:create|alter|drop|rename|truncate)\b/i
 export function readStatement(sql: string, database: string, runsComment: RunsComment): Statement | null {
   if (!CHANGING.test(sql.slice(0, 10_000))) return null
   const from = new Tokens(tokenize(sql, runsComment))
-  // MariaDB: settings for one statement.
+  // Skip MariaDB's `SET STATEMENT … FOR` prefix.
   if (from.skip('SET', 'STATEMENT')) while (from.next !== null && !from.skip('FOR')) from.take()
   const first = from.take()
   if (first?.kind !== 'word') return null
@@ -97,13 +97,15 @@ function create(from: Tokens, table: () => Path): Statement | null {
   if (!from.skip('TABLE')) return createIndex(from, table)
   const isConditional = from.skip('IF', 'NOT', 'EXISTS')
   const created = { kind: 'create', isConditional, isReplacing, table: table() } as const
-  // The other table may be in parentheses.
+  // The `LIKE` clause may be in parentheses.
   if (from.skip('LIKE') || from.skip('(', 'LIKE')) return { ...created, like: table(), parts: [], charset: null }
   const parts = splitAtCommas(from.group() ?? [])
   return { ...created, like: null, parts, charset: tableCharset(from) }
 }
 
-/** An index can be the key of a table without a primary key. */
+/**
+ * Parses `CREATE UNIQUE INDEX`, which matters because the index can become the key of a table without a primary key.
+ */
 function createIndex(from: Tokens, table: () => Path): Statement | null {
   if (!from.skip('UNIQUE')) return null
   while (from.next !== null && !from.skip('ON')) from.take()

@@ -3,7 +3,7 @@ import { unquote } from '../tables/sql-type.ts'
 /** A token: a word or number, an identifier in backticks, a quoted string, or any other single character. */
 export interface Token {
   readonly kind: 'word' | 'name' | 'text' | 'symbol'
-  /** Without quotes. */
+  /** The token's text, without quotes. */
   readonly text: string
 }
 
@@ -73,7 +73,7 @@ export class Tokens {
     return isNext
   }
 
-  /** An identifier, quoted or not. */
+  /** Consumes the next token if it is an identifier, quoted or not. */
   name(): string | null {
     const token = this.next
     if (token === null || token.kind === 'symbol') return null
@@ -81,7 +81,7 @@ export class Tokens {
     return token.text
   }
 
-  /** The tokens within parentheses, if they come next. */
+  /** Consumes a parenthesized group if one comes next, and returns the tokens inside it. */
   group(): readonly Token[] | null {
     if (!this.skip('(')) return null
     const start = this.at

@@ -54,7 +54,7 @@ export function rowReader(shape: TableShape, map: TableMap, charsets: Charsets):
   const columns = map.columns.map((mapped, at) => {
     const column = shape.columns[at]
     if (column !== undefined) return columnReader(column, mapped, charsets)
-    // A hidden column, which becomes no field.
+    // This is a hidden column, which has no field in the record.
     return valueReader(mapped, { isUnsigned: true, text: null, labels: [] })
   })
   return { columns, json: map.columns.flatMap(({ type }, at) => (type === TYPE.json ? [at] : [])) }
@@ -75,12 +75,12 @@ const ADDRESSES: Readonly<Record<string, (bytes: Buffer) => string>> = {
   uuid: (bytes) => formatUuid(padBytes(bytes, 16)),
 }
 
-/** The binlog omits trailing zeros. */
+/** Restores the trailing zero bytes that the binlog omits. */
 function padBytes(bytes: Buffer, size: number): Buffer {
   return bytes.length === size ? bytes : Buffer.concat([bytes], size)
 }
 
-/** In the short form. The last four bytes are written as in IPv4 where the prefix calls for it. */
+/** Formats an IPv6 address in its short form. An embedded IPv4 address is written in dotted notation. */
 function inet6Text(bytes: Buffer): string {
   const groups = Array.from({ length: 8 }, (_, at) => bytes.readUInt16BE(2 * at).toString(16))
   const short = new URL(`http://[${groups.join(':')}]`).hostname.slice(1, -1)

@@ -31,12 +31,12 @@ interface KeyRow {
 }
 
 const SYSTEM = ['information_schema', 'performance_schema', 'mysql', 'sys']
-/** The system databases, which are never captured. */
+/** Whether a table is in a system database, which is never captured. */
 export function isSystem([database]: Path): boolean {
   return SYSTEM.includes(database.toLowerCase())
 }
 
-/** Excludes the system tables. */
+/** The SQL condition that excludes system tables. */
 export const IS_USER_TABLE = `TABLE_SCHEMA NOT IN (${SYSTEM.map((name) => `'${name}'`).join()})`
 const OF_ONE = 'TABLE_SCHEMA = ? AND TABLE_NAME = ?'
 
@@ -44,7 +44,10 @@ const columnsOf = (which: string): string => `SELECT TABLE_SCHEMA AS db, TABLE_N
   COLUMN_TYPE AS type, CHARACTER_SET_NAME AS charset, IS_NULLABLE AS nullable, COLUMN_DEFAULT AS value, EXTRA AS extra
   FROM information_schema.COLUMNS WHERE ${which} ORDER BY TABLE_SCHEMA, TABLE_NAME, ORDINAL_POSITION`
 
-/** Not joined with the columns: MariaDB would open all tables of the server for that. */
+/**
+ * Selects the tables. This is not joined with the column query, because MariaDB would then open every table on the
+ * server.
+ */
 const tablesOf = (which: string): string => `SELECT TABLE_SCHEMA AS db, TABLE_NAME AS tab, TABLE_COLLATION AS collation
   FROM information_schema.TABLES WHERE ${which} AND TABLE_TYPE IN ('BASE TABLE', 'SYSTEM VERSIONED')`
 
@@ -57,7 +60,7 @@ export interface CurrentTable {
   readonly shape: TableShape
 }
 
-/** The current tables, sorted by name: all of them, or one. */
+/** Reads the current structure of all tables, sorted by name, or of only the given table. */
 export async function readTables(database: Database, one?: Path): Promise<readonly CurrentTable[]> {
   const which = one === undefined ? IS_USER_TABLE : OF_ONE
   const columns = await database.rows<ColumnRow>(columnsOf(which), one)
@@ -78,7 +81,7 @@ export async function readTables(database: Database, one?: Path): Promise<readon
   })
 }
 
-/** Describes how some columns sort the rows of a table. It stays the same when a column only gets wider. */
+/** Returns a text that describes the sort order of the given columns. Merely widening a column does not change it. */
 export async function describeOrder(database: Database, path: Path, names: readonly string[]): Promise<string> {
   const columns = await database.rows<{
     readonly name: string
@@ -108,13 +111,16 @@ export async function lockMetadata(database: Database, path: Path): Promise<bool
   }
 }
 
-/** `RENAME TABLE` renames them, too, and the binlog does not distinguish them from tables. */
+/**
+ * Whether the name is a view or sequence. `RENAME TABLE` also renames these, and the binlog does not distinguish them
+ * from tables.
+ */
 async function isViewOrSequence(database: Database, path: Path): Promise<boolean> {
   const query = `SELECT 1 FROM information_schema.TABLES WHERE ${OF_ONE} AND TABLE_TYPE IN ('VIEW', 'SEQUENCE')`
   return (await database.rows(query, path)).length > 0
 }
 
-/** The character set that new columns of a table have now. A table that is gone had that of its database. */
+/** Returns a table's current default character set. For a dropped table, assumes the database's default. */
 export async function tableCharset(database: Database, path: Path): Promise<string> {
   const { collation } = await database.one<{ readonly collation: string | null }>(
     `SELECT COALESCE((SELECT TABLE_COLLATION FROM information_schema.TABLES WHERE ${OF_ONE}),
@@ -142,13 +148,13 @@ function toColumnShape(row: ColumnRow, isMariaDb: boolean): ColumnShape {
 
 const NOW = /^current_timestamp/i
 
-/** MySQL has the value as text, and marks expressions. */
+/** Reads a column default from MySQL's catalog, which stores plain text and flags expressions separately. */
 function mySqlDefault({ type, value, extra }: ColumnRow): string | null {
   if (value === null || (extra.includes('DEFAULT_GENERATED') && !NOW.test(value))) return null
   return parseLiteral(type, value)
 }
 
-/** MariaDB has the default as an SQL literal or expression. */
+/** Reads a column default from MariaDB's catalog, which stores it as an SQL literal or expression. */
 function mariaDbDefault({ type, value }: ColumnRow): string | null {
   if (value === null || value === 'NULL') return null
   if (NOW.test(value)) return /^(?:date|time)/.test(type) ? value : null
@@ -158,7 +164,7 @@ function mariaDbDefault({ type, value }: ColumnRow): string | null {
   return value.startsWith("b'") ? parseLiteral(type, value) : null
 }
 
-/** Bits and bytes are written as `b'101'` and `0x6162`; the result has them as `latin1`. */
+/** Parses a default literal. Bit and hex literals, such as `b'101'` and `0x6162`, are returned as `latin1` bytes. */
 function parseLiteral(type: string, value: string): string | null {
   const { name, sizes } = parseType(type)
   if (name === 'bit') {
@@ -171,7 +177,9 @@ function parseLiteral(type: string, value: string): string | null {
   return value
 }
 
-/** The primary key, or else the first unique key on NOT NULL columns. Functional key parts have no name. */
+/**
+ * Returns the primary key, or else the first unique key on NOT NULL columns. Functional key parts have no column name.
+ */
 function chooseKey(rows: readonly KeyRow[]): readonly string[] {
   const unique = Map.groupBy(rows, ({ key_name: name }) => name)
   const isIdentity = (key: readonly KeyRow[]): boolean =>

@@ -20,13 +20,13 @@ import { textParser } from './text-values.ts'
 /** How a column maps to a record field. */
 export interface ColumnValues {
   readonly column: Column
-  /** Reads the text of a value in a query, as `ValueReader` reads one of the binlog. */
+  /** Parses a value from a query result into the same form that a `ValueReader` returns for the binlog. */
   readonly parse: (text: Buffer) => unknown
   /** Builds the record value from what `parse` or a `ValueReader` returns. */
   readonly convert: (raw: unknown) => unknown
 }
 
-/** A value that is not in the binlog, neither before nor after a change. */
+/** Marks a value that is in neither the before image nor the after image of a change. */
 export const UNAVAILABLE = Symbol('unavailable')
 
 function placeholder({ type, name }: Schema, config: MySqlConfig): unknown {
@@ -44,7 +44,7 @@ export function columnValues(shape: ColumnShape, config: MySqlConfig): ColumnVal
   const byDefault = defaultValue(type, shape.default, (text) => toValue(parse(text)))
   const hasDefault = byDefault !== undefined && (byDefault !== null || !shape.isOptional)
   const schema = hasDefault ? Object.freeze({ ...typed, default: byDefault ?? zeroValue(typed) }) : typed
-  // Zero dates such as 0000-00-00 become null, even in NOT NULL columns.
+  // NOT NULL columns need a fallback value, because zero dates such as 0000-00-00 are read as null.
   const missing = zeroValue(schema)
   return {
     column: { name: shape.name, schema, type: describeType(type) },
@@ -56,7 +56,10 @@ export function columnValues(shape: ColumnShape, config: MySqlConfig): ColumnVal
   }
 }
 
-/** Null for `CURRENT_TIMESTAMP` and zero dates, and undefined if there is no default or it cannot be parsed. */
+/**
+ * Parses a column's default. Returns null for `CURRENT_TIMESTAMP` and zero dates, and undefined if it is absent or
+ * unparsable.
+ */
 function defaultValue(type: SqlType, written: string | null, parse: (text: Buffer) => unknown): unknown {
   if (written === null) return undefined
   if (/^(?:date|time)/.test(type.name) && /^current_timestamp/i.test(written)) return null
@@ -64,7 +67,7 @@ function defaultValue(type: SqlType, written: string | null, parse: (text: Buffe
   try {
     return text === null ? undefined : parse(Buffer.from(text, hasBinaryDefault(type) ? 'latin1' : 'utf8'))
   } catch {
-    // Rows carry their own values, so a default is no reason to stop capture.
+    // An unparsable default must not stop the capture, because rows carry their own values.
     return undefined
   }
 }
@@ -166,7 +169,10 @@ function timeValueType({ name, sizes }: SqlType, config: MySqlConfig): ValueType
 
 const DAY_MICROS = 86_400_000_000
 
-/** MySQL's TIME is a duration of up to 838 hours, positive or negative. The schemas of these modes cannot represent it. */
+/**
+ * Whether a TIME is a valid time of day. MySQL allows ±838 hours, which the `connect` and `isostring` modes cannot
+ * represent.
+ */
 function isWithinDay(micros: number): boolean {
   return micros >= 0 && micros < DAY_MICROS
 }
@@ -188,7 +194,7 @@ function unsignedBigint(config: MySqlConfig): ValueType<number | bigint> {
   }
 }
 
-/** The bits, little-endian. A single bit is a boolean. */
+/** Converts BIT values to little-endian bytes. BIT(1) becomes a boolean. */
 function bitType(length: number): ValueType<Buffer> {
   if (length === 1) return { schema: Object.freeze({ type: 'boolean' }), convert: (bits) => bits.at(-1) === 1 }
   return {
@@ -197,7 +203,7 @@ function bitType(length: number): ValueType<Buffer> {
   }
 }
 
-/** The binlog omits trailing zeros. */
+/** Converts fixed-length BINARY values, restoring the trailing zero bytes that the binlog omits. */
 function fixedBinary(length: number, config: MySqlConfig): ValueType<Buffer> {
   const { schema, convert } = binaryType(config['binary.handling.mode'])
   return {
@@ -209,7 +215,9 @@ function fixedBinary(length: number, config: MySqlConfig): ValueType<Buffer> {
 const DAY_MS = 86_400_000
 const FIRST_DAY_OF_YEAR_100 = -683_003
 
-/** `enable.time.adjuster`: two-digit years, which applications write by mistake, map to 1970 to 2069. */
+/**
+ * Implements `enable.time.adjuster`: maps two-digit years, which applications write by mistake, to the range 1970–2069.
+ */
 function adjustYear(year: number): number {
   if (year >= 100) return year
   return year < 70 ? year + 2000 : year + 1900

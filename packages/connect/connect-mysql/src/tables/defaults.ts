@@ -1,8 +1,8 @@
 import type { SqlType } from './sql-type.ts'
 
 /**
- * The value that the server stores for a default, in the form in which a query returns it. A statement may spell it differently, as in
- * `bigint DEFAULT '0.00'`, and the schema history keeps that spelling. Null if the spelling is not understood: the field then has no default.
+ * Normalizes a default to the form that a query would return. The schema history keeps the statement's own spelling,
+ * such as `bigint DEFAULT '0.00'`. Returns null for an unrecognized spelling, in which case the field has no default.
  */
 export function normalizeDefault({ name, sizes, labels }: SqlType, text: string): string | null {
   if (isInteger(name)) return round(text, 0)
@@ -53,7 +53,7 @@ export function isNumeric({ name }: SqlType): boolean {
   return isInteger(name) || ['decimal', 'float', 'double', 'year'].includes(name)
 }
 
-/** Whether a shape has the default of this type as bytes in `latin1`. */
+/** Whether a `ColumnShape` stores the default of this type as `latin1` bytes. */
 export function hasBinaryDefault({ name }: SqlType): boolean {
   return name === 'bit' || name.endsWith('binary')
 }
@@ -96,7 +96,8 @@ function normalizeTime(text: string, precision: number): string | null {
     digits.padStart(6, '0').replace(/(\d\d)(\d\d)$/, ':$1:$2'),
   )
   const [, sign, days = '0', hours, minutes = '0', seconds = '0', fraction = ''] = TIME.exec(delimited) ?? []
-  // Whether excess digits are rounded or truncated depends on the server and the session.
+  // Give up if rounding would matter: whether excess digits are rounded or truncated depends on the server and the
+  // session.
   if (sign === undefined || Number(fraction[precision] ?? 0) >= 5) return null
   return `${sign}${24 * Number(days) + Number(hours)}:${minutes}:${seconds}.${fraction.slice(0, precision)}`
 }

@@ -29,7 +29,7 @@ const POINT: Schema = Object.freeze({
 } satisfies Schema)
 
 const SRID_BYTES = 4
-/** Byte order, type, and two numbers of eight bytes. */
+/** The offset of X in a WKB point, which consists of the byte order, the type, and two 8-byte coordinates. */
 const X_AT = 5
 const Y_AT = 13
 

@@ -12,12 +12,12 @@ export interface VisibleMap {
   readonly rowEnd: number | null
 }
 
-/** Removes the hidden columns from a table map. `known` is what is known about the table; null if nothing is. */
+/** Removes the hidden columns from a table map. `known` is the table's known structure, if any. */
 export function visibleMap(map: TableMap, known: TableShape | null): VisibleMap {
   const isHidden = (column: MappedColumn, at: number): boolean => {
     const { name } = column
     if (name === null) return known !== null && at >= known.columns.length && isOfHiddenType(column)
-    // Tables can also declare these columns explicitly.
+    // A system versioning column is not hidden if the table declares it explicitly.
     return HASH.test(name) || (VALIDITY.includes(name) && known?.columns.some((one) => one.name === name) !== true)
   }
   const count = map.columns.findLastIndex((column, at) => !isHidden(column, at)) + 1
@@ -31,10 +31,13 @@ function isOfHiddenType({ type, meta, isOptional }: MappedColumn): boolean {
   return type === TYPE.longlong || (type === TYPE.timestamp && meta === 6 && !isOptional)
 }
 
-/** Current rows end at the maximum 31-bit timestamp, or later. */
+/** In a system-versioned table, a row is current if its row end is at least the maximum 31-bit timestamp. */
 const VALID_MICROS = (2 ** 31 - 1) * 1_000_000
 
-/** With system versioning, historical rows are in the table and the binlog too. Null if only they changed. */
+/**
+ * Filters out the history rows of a system-versioned table, which the binlog also contains. Returns null if only
+ * history rows changed.
+ */
 export function currentChange({ before, after }: RowChange, rowEnd: number | null): RowChange | null {
   if (rowEnd === null) return { before, after }
   const current = (row: RowValues | null): RowValues | null =>

@@ -5,40 +5,53 @@ import type { TableShape } from './shape.ts'
 
 export type BinlogCoordinates = Pick<BinlogPosition, 'file' | 'pos' | 'gtids'>
 
-/** What a table name refers to from a position on. It is stored with the offsets, so new fields must be optional. */
+/**
+ * The state of a named table from a given binlog position onward. It is stored with the offsets, so new fields must be
+ * optional.
+ */
 export interface Version extends TableShape {
   readonly since: BinlogCoordinates
-  /** The version derived from a DDL statement, which no row has confirmed yet. If it has no columns, they are unknown. */
+  /**
+   * Set if the version was derived from DDL and no row has confirmed it yet. An empty column list means that the
+   * columns are unknown.
+   */
   readonly isExpected?: true
-  /** The table was dropped or renamed. */
+  /** Set if the table was dropped or renamed. */
   readonly isGone?: true
-  /** Another connector has read the binlog up to here, so the topic may have rows of a table with this name. */
+  /** Set if another connector read the binlog up to here, so the topic may already have rows for this table name. */
   readonly isAssumed?: true
-  /** The rows of the table were read at `since`, and supersede all its changes after this position. */
+  /**
+   * Set if the table's rows were reread at `since`. They supersede all its changes between this position and `since`.
+   */
   readonly covers?: BinlogCoordinates
 }
 
 export interface SchemaHistoryDeps {
   /** Whether a table is captured. */
   readonly includes: (path: Path) => boolean
-  /** The source partition of the binlog position. A table's partition adds its name. */
+  /** The source partition of the binlog position. Each table's history uses this partition plus the table name. */
   readonly partition: SourceMap
   /** The committed offsets of the connector. */
   readonly offsets: readonly SourcePosition[]
 }
 
-/** The versions of a name are stored in one record, which must stay below the topic's size limit. */
+/**
+ * The size limit for one table's versions. They are stored in a single record, which must fit the topic's size limit.
+ */
 const MAX_BYTES = 500_000
 const MAX_VERSIONS = 20
-/** The maximum number of stored tables that are not captured: the most recently changed ones. */
+/** How many uncaptured tables the history keeps. The least recently changed are evicted. */
 const MAX_OTHERS = 100
 
-/** The schema history: the versions of each name, stored with the offsets. They can be ahead of the position, because a restart replays part of the binlog. */
+/**
+ * The schema history: the versions of each table, stored with the offsets. It can be ahead of the streaming position,
+ * because a restart replays part of the binlog.
+ */
 export class SchemaHistory {
   private readonly deps: SchemaHistoryDeps
-  /** By name, the oldest version first. */
+  /** The versions of each table, keyed by name, oldest first. */
   private readonly tables = new Map<string, readonly Version[]>()
-  /** The names that are not captured, the most recently changed one last. */
+  /** The names of the uncaptured tables, least recently changed first. */
   private readonly others = new Set<string>()
   private readonly saved = new Set<string>()
   private readonly unsaved = new Set<string>()
@@ -58,12 +71,12 @@ export class SchemaHistory {
     return Array.from(this.tables.keys(), parsePath)
   }
 
-  /** All versions of a name. */
+  /** Returns all versions of a table. */
   of(path: Path): readonly Version[] {
     return this.tables.get(path.join('.')) ?? []
   }
 
-  /** The versions up to a position. */
+  /** Returns a table's versions up to a binlog position. */
   until(path: Path, coordinates: BinlogCoordinates): readonly Version[] {
     return this.of(path).filter(({ since }) => isReached(since, coordinates))
   }
@@ -89,7 +102,7 @@ export class SchemaHistory {
     if (this.tables.delete(name)) this.unsaved.add(name)
   }
 
-  /** Discards the versions that are not at or before a position. */
+  /** Keeps only the versions at or before a position. */
   forgetAfter(coordinates: BinlogCoordinates): void {
     for (const [name, versions] of this.tables) {
       const kept = this.until(parsePath(name), coordinates)
@@ -101,7 +114,10 @@ export class SchemaHistory {
     }
   }
 
-  /** Gives the versions without GTIDs up to a position an empty GTID set, so that they are also in the past on a server with different file numbers. */
+  /**
+   * Called when GTID tracking starts. Gives earlier versions an empty GTID set, so that they still count as earlier on
+   * a server with different file numbers.
+   */
   beginGtids(coordinates: BinlogCoordinates): void {
     const isEarlier = ({ since }: Version): boolean => since.gtids === null && isReached(since, coordinates)
     const counted = (one: Version): Version => (isEarlier(one) ? { ...one, since: { ...one.since, gtids: '' } } : one)
@@ -112,12 +128,15 @@ export class SchemaHistory {
     }
   }
 
-  /** Evicts tables that are not captured, down to this number. */
+  /** Evicts uncaptured tables until at most `max` remain. */
   keepOthers(max: number): void {
     for (const name of this.others) if (this.others.size > max) this.forget(parsePath(name))
   }
 
-  /** The offsets to write since the last call. Removals come last: the version of a copy is needed until that of its new name is stored. */
+  /**
+   * Returns the offset updates since the last call. Removals come last, because a renamed table's old entry is needed
+   * until its new entry is stored.
+   */
   changes(): readonly (SourcePosition | SourceRemoval)[] {
     const written: SourcePosition[] = []
     const removed: SourceRemoval[] = []
@@ -133,12 +152,14 @@ export class SchemaHistory {
   }
 }
 
-/** File names and positions can recur, on another server or after a reset. */
+/**
+ * Compares two positions including their GTIDs, because file positions can repeat on another server or after a reset.
+ */
 export function isSameCoordinates(one: BinlogCoordinates, other: BinlogCoordinates): boolean {
   return one.file === other.file && one.pos === other.pos && isReached(one, other) && isReached(other, one)
 }
 
-/** The path of a name such as `shop.orders`. */
+/** Splits a qualified name such as `shop.orders` into database and table. */
 export function parsePath(name: string): Path {
   const at = name.indexOf('.')
   return [name.slice(0, at), name.slice(at + 1)]

@@ -6,14 +6,14 @@ import { parseType, storageType, storedAs, typeText } from './sql-type.ts'
 /** A column of one version of a table. */
 export interface ColumnShape {
   readonly name: string
-  /** Such as `int unsigned` or `enum('a','b')`. */
+  /** The SQL type, such as `int unsigned` or `enum('a','b')`. */
   readonly type: string
-  /** Null for non-character types. */
+  /** The character set, or null for a non-character type. */
   readonly charset: string | null
   readonly isOptional: boolean
   /** The text of the default; null if there is none, or if it is computed. */
   readonly default: string | null
-  /** The column is `AUTO_INCREMENT`. */
+  /** Set if the column is `AUTO_INCREMENT`. */
   readonly isNumbered?: true
 }
 
@@ -22,13 +22,13 @@ export interface TableShape {
   readonly columns: readonly ColumnShape[]
   /** The columns of the primary key, or else of the first unique key on NOT NULL columns. */
   readonly key: readonly string[]
-  /** The key is known to be the primary key. Then DDL statements alone determine what becomes of it. */
+  /** Set if `key` is known to be the primary key. Changes to it can then be derived from DDL statements alone. */
   readonly hasPrimaryKey?: true
   /** The character set of new columns; absent if it is unknown. */
   readonly charset?: string
 }
 
-/** Whether the rows that follow a table map can be of this version. */
+/** Whether a table map is consistent with this version of the table. */
 export function fits(shape: TableShape, map: TableMap, charsets: Charsets): boolean {
   if (shape.columns.length !== map.columns.length) return false
   if (!shape.columns.every((column, at) => columnFits(column, map.columns[at] as MappedColumn, charsets))) return false
@@ -36,16 +36,16 @@ export function fits(shape: TableShape, map: TableMap, charsets: Charsets): bool
   return primary === undefined || primary.length === 0 || primary.join('\n') === shape.key.join('\n')
 }
 
-/** MariaDB types that are stored as bytes and have a character set for their text. */
+/** MariaDB types that are stored as bytes, but report a character set for their text form. */
 const ADDRESSES = ['uuid', 'inet6', 'inet4']
 
-/** Null for binary columns. */
+/** Returns a column's character set, or null for a binary column. */
 function textCharset({ collation }: MappedColumn, charsets: Charsets): string | null {
   const name = collation === null ? null : charsets.nameOf(collation)
   return name === 'binary' ? null : name
 }
 
-/** Whatever the binlog omits is assumed to match. */
+/** Whether a column matches its table map entry. Metadata that the binlog omits is assumed to match. */
 function columnFits(shape: ColumnShape, mapped: MappedColumn, charsets: Charsets): boolean {
   const type = parseType(shape.type)
   if (storageType(type) !== storedAs(mapped) || shape.isOptional !== mapped.isOptional) return false
@@ -64,8 +64,8 @@ function decodeLabels({ labels, collation }: MappedColumn, charsets: Charsets): 
 }
 
 /**
- * The version that `binlog_row_metadata=FULL` describes. It has everything except defaults and unique keys: those come from other versions of the table, for the
- * columns that have the same type there.
+ * Builds a table version from a table map with `binlog_row_metadata=FULL`. The map lacks defaults and unique keys, so
+ * these are copied from other versions in which the column has the same type.
  */
 export function shapeFromTableMap(map: TableMap, others: readonly TableShape[], charsets: Charsets): TableShape | null {
   if (map.key === null) return null
@@ -92,7 +92,10 @@ export function shapeFromTableMap(map: TableMap, others: readonly TableShape[], 
 /** The types that have a character set. */
 export const TEXT = /^(?:char|varchar|tinytext|text|mediumtext|longtext|enum|set)$/
 
-/** Completes a shape from statements with what the server decided. A character set that neither they nor the binlog name comes from the `current` table. */
+/**
+ * Completes a structure derived from DDL with the details that the server chose. If neither the DDL nor the binlog
+ * names a character set, it comes from the `current` table.
+ */
 export function resolveShape(
   shape: TableShape,
   map: TableMap,
@@ -104,13 +107,14 @@ export function resolveShape(
     const isJsonText = mapped?.type === TYPE.blob && parseType(written.type).name === 'json'
     const column = isJsonText ? { ...written, type: 'longtext', charset: 'utf8mb4' } : withUtcDefault(written, current)
     const inCatalog = current?.columns.find(({ name }) => name === column.name)?.charset
-    // MariaDB collations such as `uca1400_ai_ci` do not begin with a character set.
+    // Ignore unknown names: MariaDB collations such as `uca1400_ai_ci` do not start with a character set.
     const named = [column.charset, inCatalog, shape.charset].find((one) => typeof one === 'string' && charsets.has(one))
     const isKnown = mapped !== undefined && mapped.collation !== null
     const name = isKnown ? textCharset(mapped, charsets) : (named ?? current?.charset ?? charsets.standard)
     const charset = TEXT.test(parseType(column.type).name) && name !== 'binary' ? name : null
     if (mapped === undefined) return { ...column, charset }
-    // These can be NOT NULL implicitly, depending on the server and the session.
+    // Auto-increment, TIMESTAMP and key columns can be implicitly NOT NULL, depending on the server and session, so
+    // trust the binlog for them.
     const isImplicit = column.isNumbered === true || mapped.type === TYPE.timestamp || shape.key.includes(column.name)
     const { isOptional } = isImplicit ? mapped : column
     return { ...column, type: resolveType(column.type, charset, mapped), charset, isOptional }
@@ -119,14 +123,20 @@ export function resolveShape(
   return { ...shape, columns, key: isKeyValid ? shape.key : [] }
 }
 
-/** A statement has a `TIMESTAMP` default in its session's time zone, which the binlog may only call `SYSTEM`. The catalog has it in UTC, unless it has changed since. */
+/**
+ * Converts a `TIMESTAMP` default to UTC. DDL gives it in the session's time zone, which the binlog may report only as
+ * `SYSTEM`. So the catalog's UTC value is used, unless the default has changed since.
+ */
 function withUtcDefault(column: ColumnShape, current: TableShape | null): ColumnShape {
   if (parseType(column.type).name !== 'timestamp') return column
   const stored = current?.columns.find(({ name }) => name === column.name)?.default ?? null
   return differByTimeZone(column.default, stored) ? { ...column, default: stored } : column
 }
 
-/** The server chooses the size of `TEXT(n)` and `BLOB(n)`, widens text for a new character set, and makes text in the character set `binary` a binary type. */
+/**
+ * Returns the type that the server actually used. It picks the size of `TEXT(n)` and `BLOB(n)`, widens text for a new
+ * character set, and turns text with the `binary` character set into a binary type.
+ */
 function resolveType(written: string, charset: string | null, mapped: MappedColumn): string {
   const type = parseType(written)
   const isResized =

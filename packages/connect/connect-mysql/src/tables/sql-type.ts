@@ -6,7 +6,7 @@ export interface SqlType {
   /** The numbers in parentheses: length, precision, digits. */
   readonly sizes: readonly number[]
   readonly isUnsigned: boolean
-  /** Of ENUM and SET. */
+  /** The labels of an ENUM or SET. */
   readonly labels: readonly string[]
 }
 
@@ -41,7 +41,7 @@ const SYNONYMS: Readonly<Record<string, string>> = {
 
 const UNSIGNED = /\b(?:unsigned|zerofill)\b/i
 
-/** Parses a type, as information_schema and statements have it. */
+/** Parses a type as it appears in information_schema or in DDL. */
 export function parseType(text: string): SqlType {
   const [, words = '', rest = ''] =
     /^\s*([a-z]\w*(?:\s+(?:precision|varying|char|varchar)\b)?)\s*(.*)$/is.exec(text) ?? []

@@ -10,7 +10,7 @@ export function tableFilter(config: MySqlConfig, events: ChangeEvents): (path: P
   return (path) => !isSystem(path) && events.includes(path) && (includesDatabase(path[0]) || events.signals.has(path))
 }
 
-/** The include and exclude lists, by what their regular expressions match. */
+/** The include and exclude settings, grouped by the kind of name that they match. */
 const LISTS = {
   database: ['database.include.list', 'database.exclude.list'],
   table: ['table.include.list', 'table.exclude.list'],

@@ -6,7 +6,9 @@ import { isGeometry, type SqlType } from './sql-type.ts'
 const BYTES = ['binary', 'varbinary', 'tinyblob', 'blob', 'mediumblob', 'longblob', 'vector']
 const SMALL = ['tinyint', 'smallint', 'mediumint', 'int', 'year', 'double']
 
-/** Reads the values of a type in the text of queries and defaults. The result is what the binlog has for the same value. */
+/**
+ * Creates a parser for the text values in query results and defaults. It returns the same form as the binlog reader.
+ */
 export function textParser(type: SqlType): (text: Buffer) => unknown {
   const { name, sizes } = type
   if (BYTES.includes(name) || isGeometry(type)) return (bytes) => bytes
@@ -43,7 +45,7 @@ function parseDateTime(text: string): number | bigint | null {
   return days === null ? null : toEpochMicros(days, parseTime(text.slice(11) || '00:00:00'))
 }
 
-/** `-838:59:59.000001` in microseconds. */
+/** Parses a time such as `-838:59:59.000001` to microseconds. */
 function parseTime(text: string): number {
   const isNegative = text.startsWith('-')
   const [hours = '0', minutes = '0', seconds = '0'] = text.slice(isNegative ? 1 : 0).split(':')

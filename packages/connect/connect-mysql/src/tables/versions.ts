@@ -23,22 +23,24 @@ export interface VersionsDeps extends SchemaHistoryDeps {
   readonly current: (path: Path) => Promise<TableShape | null>
 }
 
-/** The effect of a statement on a captured name. */
+/** The effect of a statement on a captured table. */
 export interface TableChange extends Pick<Effect, 'kind' | 'path'> {
-  /** Whether the name has had a table before, whose rows may be in the topic. */
+  /** Whether a table with this name existed before, so that the topic may contain its rows. */
   readonly hadTable: boolean
-  /** The statement was read before a restart, too. */
+  /** Whether the statement is being replayed after a restart. */
   readonly isRepeated: boolean
-  /** The table afterwards; null if there is none, or if its columns are unknown. */
+  /** The table's structure after the statement. Null if the table is gone or its columns are unknown. */
   readonly shape: TableShape | null
 }
 
 const UNKNOWN: TableShape = { columns: [], key: [] }
 
 /**
- * The versions of the captured tables. Binlog rows belong to the version at their position, not to the current one. The table map describes it, as far as
- * `binlog_row_metadata` allows, and the rest comes from the schema history, the DDL since then, and information_schema. DDL on other tables is
- * tracked too, because any of them can be renamed to a captured name.
+ * Tracks the structure of the captured tables over time, because a binlog row must be decoded with the version at its
+ * position.
+ *
+ * The table map supplies what `binlog_row_metadata` allows. The rest comes from the schema history, later DDL, and
+ * information_schema. Uncaptured tables are tracked too, because they can be renamed to a captured name.
  */
 export class TableVersions {
   private readonly deps: VersionsDeps
@@ -49,7 +51,7 @@ export class TableVersions {
     this.history = new SchemaHistory(deps)
   }
 
-  /** The offsets to write for what is new since the last call. */
+  /** Returns the offset updates for the versions that have changed since the last call. */
   changes(): readonly (SourcePosition | SourceRemoval)[] {
     return this.history.changes()
   }
@@ -68,17 +70,23 @@ export class TableVersions {
       this.history.store(path, { ...UNKNOWN, since: toCoordinates(coordinates), isExpected: true, isAssumed: true })
   }
 
-  /** Statements may have been missed, so only what a snapshot finds is known from here on. */
+  /**
+   * Forgets the uncaptured tables, because DDL statements may have been missed. From here on, only what a snapshot
+   * finds is known.
+   */
   skipStatements(): void {
     this.history.keepOthers(0)
   }
 
-  /** The binlog ends at a position. Versions beyond it are from another server or from before a reset, and would apply again when the binlog gets that far. */
+  /**
+   * Discards the versions beyond the end of the binlog. They come from another server or from before a reset, and would
+   * wrongly apply once the binlog grows that far.
+   */
   endAt(coordinates: BinlogCoordinates): void {
     this.history.forgetAfter(coordinates)
   }
 
-  /** Positions have GTIDs from this one on. */
+  /** Records that GTID tracking starts at this position. */
   beginGtids(coordinates: BinlogCoordinates): void {
     this.history.beginGtids(coordinates)
   }
@@ -94,7 +102,7 @@ export class TableVersions {
     this.history.store(path, { ...version, since: toCoordinates(to), covers: toCoordinates(from) })
   }
 
-  /** Whether a change that ends at a position is part of rows that were read already. */
+  /** Whether the change that ends at this position is already reflected in rows that were reread from the table. */
   isCovered(path: Path, coordinates: BinlogCoordinates): boolean {
     return this.history
       .of(path)
@@ -103,7 +111,7 @@ export class TableVersions {
       )
   }
 
-  /** The version that the next rows of a table have. */
+  /** Returns the table version for the rows that follow a table map. */
   async at(map: TableMap, coordinates: BinlogCoordinates): Promise<TableShape> {
     const path: Path = [map.database, map.name]
     const { charsets } = this.deps
@@ -121,12 +129,15 @@ export class TableVersions {
     return found
   }
 
-  /** The version at a position, as far as it is known without a table map. A former table with the same name is irrelevant. */
+  /**
+   * Returns a table's version at a position without using a table map. If its columns are unknown, it uses the current
+   * table, never an earlier table with the same name.
+   */
   async last(path: Path, coordinates: BinlogCoordinates): Promise<TableShape | null> {
     return withColumns(this.history.until(path, coordinates).at(-1)) ?? (await this.deps.current(path))
   }
 
-  /** The newest columns that a name is known to have had. */
+  /** Returns the latest version of a table whose columns are known. */
   known(path: Path): TableShape | null {
     return this.history.of(path).findLast(withColumns) ?? null
   }
@@ -134,7 +145,7 @@ export class TableVersions {
   /** Records the effects of a statement that ends at `coordinates`. Returns the changes of captured tables. */
   applyDdl(statement: Statement, coordinates: BinlogCoordinates): readonly TableChange[] {
     const isConditional = 'isConditional' in statement && statement.isConditional
-    // All effects start from the tables before the statement.
+    // Compute all effects before applying any, because each depends on the tables as they were before the statement.
     const steps = computeEffects(statement, () => this.history.paths).map((effect) => {
       const before = effect.from === null ? null : withColumns(this.before(effect.from, coordinates))
       return { effect, last: this.before(effect.path, coordinates), shape: effect.shape(before) }
@@ -159,7 +170,7 @@ export class TableVersions {
   }
 
   private expect({ kind, path }: Effect, shape: TableShape | null, coordinates: BinlogCoordinates): Version {
-    // After a restart from an earlier position the statement is replayed, and its result is known.
+    // If the statement is replayed after a restart, reuse its stored result.
     const stored = this.history.of(path).find(({ since }) => isSameCoordinates(since, coordinates))
     if (stored !== undefined) return stored
     const since = toCoordinates(coordinates)
@@ -173,7 +184,7 @@ export class TableVersions {
     return version
   }
 
-  /** For a table that is not captured, only known columns are worth storing. */
+  /** Applies an effect to an uncaptured table, which is stored only if its columns are known. */
   private followOther(
     effect: Effect,
     shape: TableShape | null,
@@ -189,7 +200,7 @@ function withColumns(version: Version | undefined): Version | null {
   return version !== undefined && version.columns.length > 0 ? version : null
 }
 
-/** A version without what is not part of its shape. */
+/** Strips the history fields from a version, leaving only the table structure. */
 function toShape({ columns, key, hasPrimaryKey, charset }: TableShape): TableShape {
   return { columns, key, ...(hasPrimaryKey && { hasPrimaryKey }), ...(charset !== undefined && { charset }) }
 }
@@ -209,15 +220,19 @@ function candidates(
   map: TableMap,
 ): readonly (TableShape | null)[] {
   if (current === null || expected === null) return [current, expected]
-  // Columns stay as the statement has them: the server may add a length to `int`. Only the server knows which unique index stands in for a primary key.
+  // Keep the columns from the statement, because the server may add a display width to `int`. Without a primary key,
+  // take the key from the server, which alone knows which unique index it uses.
   if (hasSameColumns(current, expected))
     return [expected.hasPrimaryKey ? expected : { ...toShape(expected), key: current.key }, current]
-  // Without column names in the binlog, the current table may be a later version with the same storage types.
-  // With names, it may still have later defaults, and is preferred only for its unique key.
+  // Usually prefer the version derived from DDL. The current table may be a later version with the same storage types,
+  // or have newer defaults. It wins only if the binlog has column names and its unique key is needed.
   return map.key === null || expected.hasPrimaryKey ? [expected, current] : [current, expected]
 }
 
-/** Whether names, signedness and labels match: the metadata that a binlog without `FULL` omits. */
+/**
+ * Whether column names, signedness and labels match. The binlog omits this metadata unless `binlog_row_metadata` is
+ * `FULL`.
+ */
 function hasSameColumns(one: TableShape, other: TableShape): boolean {
   const written = ({ columns }: TableShape): string =>
     JSON.stringify(columns.map(({ name, type }) => [name.toLowerCase(), { ...parseType(type), name: '', sizes: [] }]))

@@ -38,7 +38,7 @@ export class MySqlVerifier implements SourceVerifier {
   static async open(connector: ConnectorName, context: Context): Promise<MySqlVerifier> {
     const database = await Database.connect(context.config, context.properties)
     try {
-      // Each range must be read as it is now, whatever the server and the initial statements have set.
+      // Each range must see the latest committed rows, regardless of server defaults and initial statements.
       await database.run(`SET lock_wait_timeout = ${LOCK_SECONDS}, autocommit = 1`)
       await database.run('SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED')
       return new MySqlVerifier(connector, context, database)
@@ -69,7 +69,10 @@ export class MySqlVerifier implements SourceVerifier {
     )
   }
 
-  /** The server sends a transaction to replicas before it commits it in the storage engine. */
+  /**
+   * Returns a check for whether the logged transactions are visible yet. The server sends a transaction to replicas
+   * before it commits it in the storage engine.
+   */
   async visibility(): Promise<Wait> {
     const awaited = 'a transaction in the binlog is not committed yet'
     if (this.database.isMariaDb) {
@@ -99,7 +102,7 @@ export class MySqlVerifier implements SourceVerifier {
     this.database.destroy()
   }
 
-  /** MariaDB: the end of the last transaction that queries see. */
+  /** Returns the binlog position after the last visible transaction. MariaDB only. */
   private async lastCommit(): Promise<Parameters<typeof isReached>[1]> {
     const rows = await this.database.rows<{ Variable_name: string; Value: string }>(
       "SHOW STATUS LIKE 'binlog_snapshot_%'",

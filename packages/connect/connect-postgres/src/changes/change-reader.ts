@@ -37,12 +37,13 @@ export interface ReaderDeps extends LoggedTablesDeps {
 }
 
 /**
- * The records of the last change, held until it is known whether their transaction ends with them. They are returned together: no position lies between them, so
- * the first ones would be duplicated after a lost connection or a crash.
+ * The records of the last change, held back until it is known whether they end their transaction. They are returned
+ * together because they have no position between them: after a crash or a lost connection, a partial delivery would be
+ * duplicated.
  */
 interface HeldChange {
   readonly records: readonly SourceRecord[]
-  /** The position after them. */
+  /** The position after these records. */
   readonly position: Position
 }
 
@@ -50,7 +51,7 @@ interface HeldChange {
 export class ChangeReader {
   /** Whether the server has requested a status update. */
   isReplyRequested = false
-  /** Why nothing more can be read. */
+  /** The error that has stopped the reader, if any. */
   failure: { readonly error: unknown } | null = null
   readonly snapshot: IncrementalSnapshot
   readonly tables: LoggedTables
@@ -64,9 +65,8 @@ export class ChangeReader {
   private reportedLsn: number
   private commitInfo: CommitInfo | null = null
   private held: HeldChange | null = null
-  /** The transaction's BEGIN record. It has no position of its own either, and is held for the next record. */
+  /** The transaction's BEGIN record. It has no position of its own, so it is held back until the next record. */
   private beginning: readonly SourceRecord[] = []
-  /** The commit LSN of the transaction. */
   private commitLsn = 0
   /** Transactions that committed at or after this LSN are held back. */
   private limit = Infinity
@@ -78,7 +78,7 @@ export class ChangeReader {
     const { config, position } = deps
     this.deps = deps
     this.cursor = new LogCursor(position)
-    // A start without a snapshot has no record whose offset would list its tables.
+    // -1 forces an offset to be reported. Without a snapshot, no record would otherwise store the list of tables.
     this.reportedLsn = position.tables === undefined ? position.committed : -1
     this.tables = new LoggedTables(deps, position)
     this.snapshot = new IncrementalSnapshot(position.progress, deps.log)
@@ -100,18 +100,18 @@ export class ChangeReader {
     return this.waiting.length > 0
   }
 
-  /** Whether exactly the transactions before the limit were returned. */
+  /** Whether streaming has stopped at the limit, with all earlier transactions returned. */
   get isAtLimit(): boolean {
     return this.commitInfo === null && (this.isHalted || this.position.committed >= this.limit)
   }
 
-  /** Limits streaming to an LSN that it has not passed yet; `Infinity` removes the limit. */
+  /** Makes streaming stop at an LSN that it has not passed yet. `Infinity` removes the limit. */
   stopAt(lsn: number): void {
     this.limit = lsn
     this.isHalted = false
   }
 
-  /** The known tables changed between two transactions. The next offset records it. */
+  /** Called between transactions when the known tables have changed, so that the next offset includes the change. */
   noteTables(): void {
     const tables = this.tables.topics.text
     if (tables === this.position.tables) return
@@ -119,7 +119,7 @@ export class ChangeReader {
     this.reportedLsn = -1
   }
 
-  /** Returns the records of chunks, up to the limit; after a failure only those that come before it. */
+  /** Converts chunks to records, up to the limit. If a change fails, returns only the records before it. */
   async read(chunks: readonly Chunk[]): Promise<readonly SourceItem[]> {
     if (this.failure !== null) return []
     const { waiting } = this
@@ -135,7 +135,10 @@ export class ChangeReader {
     return items
   }
 
-  /** The position after changes without records: null if the last offset has it, or within a transaction. */
+  /**
+   * Returns an offset that moves past changes that produced no records. Null if it was already reported, or inside a
+   * transaction.
+   */
   idlePosition(): SourcePosition | null {
     const { committed } = this.position
     if (this.commitInfo !== null || committed === this.reportedLsn) return null
@@ -143,7 +146,7 @@ export class ChangeReader {
     return { sourcePartition: this.deps.partition, sourceOffset: this.cursor.offset, endsTransaction: true }
   }
 
-  /** Heartbeats, with the position of the last record. */
+  /** Returns any heartbeat that is due, at the position of the last record. */
   heartbeat(): readonly SourceRecord[] {
     const { events, partition } = this.deps
     const beats = events.heartbeat({ sourcePartition: partition, sourceOffset: toOffset(this.position) })
@@ -254,7 +257,10 @@ export class ChangeReader {
     this.reportedLsn = end
   }
 
-  /** Returns a promise only if the catalog must be queried: one per change would be slow. */
+  /**
+   * Handles a row change. It returns a promise only if the catalog must be queried, because a promise per change would
+   * be slow.
+   */
   private rowChange(kind: 'I' | 'U' | 'D', lsn: number): Promise<void> | undefined {
     const id = this.reader.uint32()
     const table = this.tables.of(id, this.commitLsn)
@@ -266,7 +272,7 @@ export class ChangeReader {
     return undefined
   }
 
-  /** A signal takes effect before it becomes a record, so that the record's offset reflects it. */
+  /** Applies a signal before emitting its record, so that the record's offset reflects the signal. */
   private async signal(kind: 'I' | 'D', lsn: number): Promise<void> {
     const table = this.tables.of(this.reader.uint32(), this.commitLsn)
     if (table === null) return
@@ -289,7 +295,7 @@ export class ChangeReader {
     const { position } = this
     const origin = { path: window.path, committed: position.committed, lsn, snapshot: 'incremental' }
     const records = events.windowRecords(window, {
-      // As in Debezium, the rows have no LSN.
+      // As in Debezium, incremental snapshot rows have no LSN.
       source: { ...this.info.at(toCommitInfo(Date.now() * 1000, null), origin), lsn: null },
       sourcePartition: partition,
       offsetWith: (progress) => toOffset({ ...position, progress }),
@@ -327,7 +333,8 @@ export class ChangeReader {
     const committed = isTransactional ? position.committed : lsn
     const source = this.info.at(commitInfo, { path: ['', ''], committed, lsn, snapshot: 'false' })
     if (isTransactional) return this.add(lsn, (offsets) => this.messages.records({ prefix, content, source }, offsets))
-    // It is sent immediately, between two transactions. Its LSN is its end, where a commit may begin.
+    // A non-transactional message arrives between transactions. Its LSN marks its end, which may be where a commit
+    // record starts.
     this.cursor.advance(lsn)
     const offsets = { sourcePartition: this.deps.partition, sourceOffset: this.cursor.offset }
     const records = this.messages.records({ prefix, content, source }, offsets)
@@ -335,7 +342,7 @@ export class ChangeReader {
     this.items.push(...records.map((record) => ({ ...record, endsTransaction: true })))
   }
 
-  /** Adds the records of a change of the transaction, unless they were delivered before this connection. */
+  /** Emits the records of a change, unless an earlier connection already delivered them. */
   private add(lsn: number, recordsAt: (offsets: ChangeOffsets) => readonly SourceRecord[]): void {
     const { cursor, commitInfo } = this
     const behind = cursor.next(lsn, this.stateAt(commitInfo))
@@ -353,7 +360,7 @@ export class ChangeReader {
     return { transaction, timeMicros, progress: this.snapshot.progress, keys: keys.text, tables: topics.text }
   }
 
-  /** Returns the records that were held back: their transaction continues. */
+  /** Emits the held records, now that their transaction is known to continue. */
   private release(): void {
     if (this.held === null) return
     this.emit(this.held.records)

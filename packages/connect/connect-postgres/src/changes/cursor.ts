@@ -1,12 +1,12 @@
 import type { SourceMap } from '@millrace/connect'
 import { toOffset, type Position } from '../replication/position.ts'
 
-/** What the position after a change carries besides its LSN. */
+/** The fields of a position other than its LSNs. */
 export type ChangeState = Required<Pick<Position, 'transaction' | 'timeMicros' | 'progress' | 'keys' | 'tables'>>
 
 /**
- * Tracks the WAL position to resume from after a restart. The server can only resend whole transactions, so a position within one counts its changes, and the
- * cursor determines which of them were already delivered.
+ * Tracks the WAL position to resume from after a restart. The server can only resend whole transactions, so the cursor
+ * counts the changes within a transaction to determine which were already delivered.
  */
 export class LogCursor {
   /** The position up to which records were returned. */
@@ -43,7 +43,10 @@ export class LogCursor {
     return { committed, transaction, change: lsn, done: this.countAtLsn, identity, timeMicros, progress, keys, tables }
   }
 
-  /** Whether the change before a position was delivered before this connection. Older Debezium versions do not count changes per LSN, so those are replayed. */
+  /**
+   * Whether an earlier connection already delivered the change that ends at this position. Offsets from older Debezium
+   * versions have no count per LSN, so all changes at that LSN are replayed.
+   */
   isDelivered({ change, done }: Pick<Position, 'change' | 'done'>): boolean {
     const { delivered } = this
     if (delivered === null) return false
@@ -55,12 +58,12 @@ export class LogCursor {
     return this.isDelivered({ change: lsn, done: this.changeCount(lsn) })
   }
 
-  /** The transaction is complete. */
+  /** Moves past the end of the current transaction. */
   commit(end: number, state: ChangeState): void {
     this.move({ committed: end, change: end, done: 0, ...state })
   }
 
-  /** Everything up to an LSN is processed, except for a partially delivered transaction. */
+  /** Marks everything up to an LSN as processed, but keeps the progress within a partially delivered transaction. */
   advance(committed: number, state: Partial<ChangeState> = {}): void {
     this.move({ committed, ...(this.position.done === 0 && { change: committed }), ...state })
   }

@@ -14,20 +14,23 @@ import type { RowChange } from './row-change.ts'
 
 const MAX_BYTES = 64 << 20
 const KEY_OVERHEAD_BYTES = 200
-/** A table with more suspect keys is read as a whole. */
+/** If a table has more suspect keys than this, the whole table is reread. */
 const MAX_SUSPECTS = 10_000
 
 interface WrittenKey {
   /** The rows that the transaction has written and that still have the key, in the order of their changes. */
   readonly rows: Row[]
-  /** The row that had the key before the transaction was changed, so no unknown row has it. */
+  /**
+   * Whether `rows` lists every row with this key. That is known once the transaction has changed the key's original
+   * row.
+   */
   isComplete: boolean
 }
 
 interface WrittenTable {
   events: TableEvents
   readonly keys: Map<string, WrittenKey>
-  /** Some written rows are no longer tracked, so any key may have an unknown row. */
+  /** Whether some written rows are no longer tracked. If so, any key may belong to an unknown row. */
   hasForgotten: boolean
 }
 
@@ -49,7 +52,10 @@ export class DeferredKeys {
     this.topics = topics
   }
 
-  /** Returns the records of a change. A key that another row has taken is updated to that row instead of deleted. */
+  /**
+   * Returns the records of a change. If a row leaves a key that another row has taken, this emits an update instead of
+   * a delete.
+   */
   records({ path, events }: ChangedTable, change: Change & RowChange): readonly SourceRecord[] {
     const successor = this.track(tableKey(path), events, change)
     if (successor === undefined) return events.records(change)
@@ -61,7 +67,7 @@ export class DeferredKeys {
     ]
   }
 
-  /** Ends the transaction. Call this before its offset is made, which must list the tables with suspect keys. */
+  /** Ends the transaction. Call this before building its offset, which must list the tables with suspect keys. */
   commit(): void {
     for (const name of this.written.keys())
       if ((this.suspects.get(name)?.size ?? 0) > 0) this.topics.markSuspect(name, 'listed')
@@ -81,7 +87,7 @@ export class DeferredKeys {
     this.topics.clearSuspect(name)
   }
 
-  /** If the row leaves its key, returns another row that has this key. */
+  /** Tracks a change. If the row leaves a key that another row also has, returns that other row. */
   private track(name: string, events: TableEvents, { operation, before, after, oldKey }: RowChange): Row | undefined {
     if (operation === 't') this.written.delete(name)
     const table = this.writtenTable(name, events)

@@ -18,23 +18,25 @@ export interface LoggedTablesDeps {
     transaction: number | null,
     earlier: EarlierKey | undefined,
   ) => Promise<ReadableTable>
-  /** Checks in the catalog whether a table brought existing rows to its name. */
+  /**
+   * Checks the catalog for whether a table was recently renamed or moved, and so may have rows from before it had this
+   * name.
+   */
   readonly wasMoved: (table: LoggedTable) => Promise<boolean>
   readonly includes: (path: readonly [string, string]) => boolean
   readonly overlap: Overlap
 }
 
-/** The stream may begin before the most recent snapshot. */
+/** Describes the overlap when streaming starts at a position before the most recent snapshot. */
 export interface Overlap {
   /** The snapshot contains what was committed before this LSN. */
   readonly lsn: number
-  /** Tables for which the stream has only some of the earlier changes. */
+  /** The OIDs of the tables for which the stream has only some of the changes before the snapshot. */
   readonly newTables: readonly number[]
 }
 
 export const NO_OVERLAP: Overlap = { lsn: 0, newTables: [] }
 
-/** A captured table. */
 export interface KnownTable extends RowReaders {
   readonly path: readonly [string, string]
   readonly events: TableEvents
@@ -44,9 +46,9 @@ export interface KnownTable extends RowReaders {
 interface Description {
   readonly logged: LoggedTable
   readonly transaction: number | null
-  /** Null for a table that is not captured. */
+  /** The table's readers and converters, or null if it is not captured. */
   readonly table: KnownTable | null
-  /** Null for a table that is not captured, and for signals. */
+  /** The qualified table name. Null for an uncaptured table and for the signaling table. */
   readonly name: string | null
   readonly isMoved: boolean
 }
@@ -72,19 +74,23 @@ export class LoggedTables {
     this.hasTruncations = hasTruncations(deps.config)
   }
 
-  /** The table of a change in a transaction that ends at an LSN; null if the change is skipped. */
+  /**
+   * Returns the table for a change, given its OID and the transaction's commit LSN. Null if the change must be skipped.
+   */
   of(id: number, commitLsn: number): KnownTable | null {
     const description = this.tables.get(id)
     if (description === undefined) throw new Error('The WAL stream has a change without a preceding Relation message.')
     const { table, name } = description
     const { overlap } = this.deps
     const isRepeated = commitLsn < overlap.lsn
-    // Replayed changes converge on the snapshot's rows only if the topic gets all of them.
+    // Changes from before the snapshot converge on its rows only if the topic gets all of them. So note when they are
+    // logged under a different table name.
     if (isRepeated) this.topics.leave(id, name)
     else this.topics.observeChange(id, name, description)
     if (name === null) return table
     if (isRepeated && overlap.newTables.includes(id)) return null
-    // The changes of a replacement table are part of the rows that follow the truncate event. Without one, the topic needs every delete.
+    // Skip the changes of a replacement table, because its upcoming snapshot includes them. But if truncate events are
+    // disabled, the topic needs every delete.
     return this.topics.hasOther(name, id) && (isRepeated || this.hasTruncations) ? null : table
   }
 
@@ -102,7 +108,7 @@ export class LoggedTables {
     return table !== null
   }
 
-  /** A table whose enums gained labels, with updated schemas. */
+  /** Rebuilds a table's schemas after its enums have gained labels. */
   async withNewLabels(id: number, { labels }: KnownTable): Promise<KnownTable> {
     const description = this.tables.get(id) as Description
     const table = { ...(await this.known(description.logged, description.transaction)), labels }
@@ -110,7 +116,7 @@ export class LoggedTables {
     return table
   }
 
-  /** Renaming a schema causes no new Relation messages. Returns whether a table has a stale name here. */
+  /** Whether any table is still known under an old schema name. Renaming a schema sends no new Relation messages. */
   hasOldSchemas(tables: readonly NamedTable[]): boolean {
     return this.withNewSchemas(tables).length > 0
   }
@@ -151,7 +157,10 @@ export class LoggedTables {
   }
 }
 
-/** The labels that a table's schemas allow. The server sends no new Relation message when an enum gains a label, so only a value reveals it. */
+/**
+ * The enum labels that a table's schemas allow. Adding a label sends no new Relation message, so new labels must be
+ * detected in row values.
+ */
 class EnumLabels {
   private readonly columns: readonly (readonly [string, Set<unknown>])[]
 
@@ -162,7 +171,10 @@ class EnumLabels {
     })
   }
 
-  /** Records the labels of a row, and returns whether one is new. Each is new only once, because the catalog lacks labels that were renamed since. */
+  /**
+   * Records a row's labels, and returns whether any is new. A label counts as new only once, because the catalog will
+   * never list it if it has since been renamed.
+   */
   add(row: Row | null): boolean {
     let isNew = false
     for (const [name, labels] of this.columns) {

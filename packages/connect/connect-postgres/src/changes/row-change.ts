@@ -7,13 +7,13 @@ export interface RowChange {
   readonly operation: Operation
   readonly before: Row | null
   readonly after: Row | null
-  /** The key of `before` in the text format of the database. Only tables with a deferrable key have it. */
+  /** The key of `before`, in the database's text format. Set only for tables with a deferrable key. */
   readonly oldKey?: Row | null
 }
 
 export interface RowReaders {
   readonly rows: RowReader
-  /** This reads the key columns as text. It is null unless the key is deferrable. */
+  /** Reads the key columns as text. Null unless the key is deferrable. */
   readonly deferrableKey: RowReader | null
 }
 

@@ -30,10 +30,10 @@ export function toCommitInfo(timeMicros: number, transaction: number | null): Co
 
 interface RowOrigin {
   readonly path: readonly [string, string]
-  /** The end of the last transaction before this one. */
+  /** The end LSN of the previous transaction. */
   readonly committed: number | null
   readonly lsn: number
-  /** `false`, or where in a snapshot the row is. */
+  /** The `source.snapshot` marker: `false` for a streamed change, otherwise the row's position in the snapshot. */
   readonly snapshot: string
 }
 

@@ -18,22 +18,25 @@ import {
   unreadTables,
 } from './publication-comment.ts'
 
-/** A table, and where it is published. */
+/** A table, with the publication that it is in and the one that it should be in. */
 export interface Placement {
   readonly id: number
   readonly path: readonly [string, string]
   readonly isPartitioned: boolean
-  /** The publication that contains it now; null for none. */
+  /** The publication that currently contains the table, or null. */
   readonly present: string | null
-  /** The publication that it belongs to. */
+  /** The publication that should contain the table, or null. */
   readonly wanted: string | null
-  /** Its rows are not in the topics yet, although its changes are published. */
+  /** Whether the table's changes are published but its existing rows are not in the topics yet. */
   readonly isUnread: boolean
 }
 
 const MAX_NAME_LENGTH = 63
 
-/** New partitions of a table with a primary key have it, too. */
+/**
+ * Whether a table has a replica identity, so that all its changes can be published. A partitioned table also needs a
+ * primary key, which future partitions will inherit.
+ */
 const IS_WHOLE = `CASE relkind WHEN 'r' THEN ${HAS_IDENTITY('c')} ELSE
   EXISTS (SELECT 1 FROM pg_index WHERE indrelid = c.oid AND indisprimary AND indimmediate) AND NOT EXISTS
     (SELECT 1 FROM pg_class part WHERE part.oid IN (${leafPartitionsSql('c.oid')}) AND NOT ${HAS_IDENTITY('part')}) END`
@@ -54,11 +57,14 @@ interface TableRow extends Pick<Placement, 'id' | 'isPartitioned' | 'present'> {
 }
 
 /**
- * The two publications that a connector manages when `publication.autocreate.mode` is not set. They contain exactly the captured tables. PostgreSQL rejects
- * updates and deletes on a published table without a replica identity, so such tables are in a separate publication, which publishes neither.
+ * The two publications that the connector manages when `publication.autocreate.mode` is not set. Together they contain
+ * exactly the captured tables.
+ *
+ * PostgreSQL rejects updates and deletes on a table that publishes them without a replica identity. Such tables
+ * therefore go into the second publication, which publishes only inserts and truncates.
  */
 export class OwnPublications {
-  /** The first publishes all changes, the second only inserts and truncates. */
+  /** The publication names. The first publishes all changes, and the second only inserts and truncates. */
   readonly names: readonly [string, string]
   private readonly config: PostgresConfig
   private readonly includes: (path: readonly [string, string]) => boolean
@@ -106,8 +112,11 @@ export class OwnPublications {
   }
 
   /**
-   * Puts all tables in the right publication, before streaming or a snapshot. A locked table is deferred. Returns the tables that were not published until now.
-   * With `marksUnread` their rows are marked unread: an earlier snapshot may have read other tables with their names.
+   * Moves every table into the right publication, before streaming or a snapshot. Locked tables are deferred. Returns
+   * the newly published tables.
+   *
+   * With `marksUnread`, those tables are marked as unread, because an earlier snapshot may have read different tables
+   * under the same names.
    */
   async assignAll(sql: Client, marksUnread: boolean): Promise<readonly Placement[]> {
     const all = await this.misplaced(sql)
@@ -148,21 +157,27 @@ export class OwnPublications {
 /** The publications to stream from. */
 export interface Publications {
   readonly names: readonly string[]
-  /** Null if the connector does not modify them while it streams. On a standby, their tables are those that the primary has. */
+  /**
+   * The publications that the connector manages, or null if it does not modify them while streaming. A standby uses the
+   * primary's publications as they are.
+   */
   readonly own: OwnPublications | null
-  /** They were missing until now. */
+  /** Whether the publications were just created. */
   readonly isNew: boolean
-  /** PostgreSQL cannot send what was committed before this LSN; 0 if the connector did not create them. */
+  /**
+   * The LSN at which the connector created the publications, or 0 if it did not. PostgreSQL cannot send changes from
+   * before it.
+   */
   readonly since: number
 }
 
-/** The publications that the connector created, or creates now; null if there is one that the user manages. */
+/** Finds or creates the connector's own publications. Returns null if the user manages the publication. */
 export async function findOwnPublications(
   sql: Client,
   config: PostgresConfig,
   includes: (path: readonly [string, string]) => boolean,
 ): Promise<Publications | null> {
-  // Two connectors may read one database with the same publication.name. The name of a slot is unique.
+  // Two connectors on one database may have the same publication.name, so fall back to the slot name, which is unique.
   const found: { readonly name: string; readonly comment: string | null | undefined }[] = []
   for (const name of [config['publication.name'], config['slot.name']])
     found.push({ name, comment: await readComment(sql, name) })
@@ -177,7 +192,7 @@ export async function findOwnPublications(
   return { names: own.names, own: isStandby ? null : own, isNew, since: await readCreationLsn(sql, chosen.name) }
 }
 
-/** Adds the fix to the error if the user lacks the privilege to publish something. */
+/** Adds advice to the error if the user lacks the privilege to publish a table. */
 export function withAdvice(error: unknown): unknown {
   if (!(error instanceof DatabaseError) || error.code !== INSUFFICIENT_PRIVILEGE) return error
   const advice = 'Make the database user the owner of the captured tables, or create the publication yourself.'

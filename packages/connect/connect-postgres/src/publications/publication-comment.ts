@@ -23,7 +23,7 @@ export function ownerText(slot: string): string {
   return `${OWNER} ${slot}`
 }
 
-/** Whether any connector manages a publication. */
+/** Whether a comment marks its publication as managed by a connector. */
 export function isOwnComment(comment: string | null | undefined): boolean {
   return comment?.startsWith(OWNER) === true
 }
@@ -33,7 +33,10 @@ export function belongsToSlot(comment: string | null | undefined, slot: string):
   return parseComment(comment).owner === ownerText(slot)
 }
 
-/** Records the current LSN in a new publication's comment. The OID reveals a comment that was restored from a dump of another database, with a different WAL. */
+/**
+ * Records the current LSN in a new publication's comment. It also records the OID, to detect a comment restored from a
+ * dump, whose LSN belongs to a different WAL.
+ */
 export async function recordCreation(sql: Client, publication: string, text: string): Promise<void> {
   const { rows } = await sql.query<{ origin: string }>(
     "SELECT pg_current_wal_insert_lsn()::text || ' as ' || oid::text AS origin FROM pg_publication WHERE pubname = $1",
@@ -42,7 +45,10 @@ export async function recordCreation(sql: Client, publication: string, text: str
   await setComment(sql, publication, text + CREATED + (rows[0]?.origin ?? ''))
 }
 
-/** PostgreSQL cannot send through a publication what was committed before this LSN; 0 if it is unknown. */
+/**
+ * Returns the LSN at which a publication was created, or 0 if it is unknown. PostgreSQL cannot send earlier changes
+ * through the publication.
+ */
 export async function readCreationLsn(sql: Client, publication: string): Promise<number> {
   const found = await find(sql, publication)
   const [lsn = '', id] = parseComment(found?.comment).created.split(' as ')
@@ -65,7 +71,7 @@ export async function changeUnread(
 }
 
 interface ParsedComment {
-  /** Everything but the unread tables. */
+  /** The comment without its list of unread tables. */
   readonly text: string
   readonly owner: string
   readonly created: string

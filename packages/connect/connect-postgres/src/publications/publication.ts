@@ -10,7 +10,7 @@ import { HAS_IDENTITY } from '../tables/replica-identity.ts'
 import { findOwnPublications, type Publications, withAdvice } from './own-publications.ts'
 import { readComment, readCreationLsn, isOwnComment, recordCreation } from './publication-comment.ts'
 
-/** Creates what is missing, according to `publication.autocreate.mode`. */
+/** Creates any missing publications, according to `publication.autocreate.mode`. */
 export async function preparePublications(
   sql: Client,
   { config, log }: Pick<SourceContext<PostgresConfig>, 'config' | 'log'>,
@@ -35,7 +35,10 @@ export async function preparePublications(
   return { names: [name], own: null, isNew, since: await readCreationLsn(sql, name) }
 }
 
-/** Creates the publication if it is missing, and with `filtered` sets it to the captured tables. Returns whether it was missing. */
+/**
+ * Creates the publication if it is missing, and returns whether it did. In `filtered` mode, also sets its tables to the
+ * captured ones.
+ */
 async function ensurePublication(
   sql: Client,
   config: PostgresConfig,
@@ -77,7 +80,7 @@ async function ensurePublication(
   return true
 }
 
-/** The published tables on which updates and deletes fail. */
+/** Returns the published tables that lack a replica identity. Updates and deletes on them fail. */
 async function tablesWithoutIdentity(sql: Client, publication: string): Promise<readonly string[]> {
   const { rows } = await sql.query<{ name: string }>(
     `SELECT schemaname || '.' || tablename AS name FROM pg_publication_tables JOIN pg_publication USING (pubname)

@@ -32,7 +32,7 @@ export class ByteReader {
     return this.bytes.readUInt32BE(this.at - 4)
   }
 
-  /** An LSN or a timestamp: below 2^53 for centuries to come. */
+  /** Reads an LSN or a timestamp as a number. Both stay below 2^53 for centuries. */
   int64(): number {
     return this.int32() * 2 ** 32 + this.uint32()
   }

@@ -8,17 +8,17 @@ import type { RowReader } from './rows.ts'
 export const KEEPALIVE = 0x6b
 const NEW_ROW = 0x4e
 const FULL_OLD_ROW = 0x4f
-/** From the Unix epoch to 2000, the epoch of the protocol's timestamps. */
+/** The microseconds between the Unix epoch and 2000-01-01, the epoch of the protocol's timestamps. */
 export const MICROS_TO_2000 = 946_684_800_000_000
 
-/** The end of the WAL, which the server reports when there is nothing to send. */
+/** Reads a keepalive, in which an idle server reports the end of the WAL. */
 export function readKeepalive(reader: ByteReader): { readonly end: number; readonly isReplyRequested: boolean } {
   const end = reader.int64()
   reader.skip(8)
   return { end, isReplyRequested: reader.uint8() === 1 }
 }
 
-/** The LSN of a change. The end of the WAL and the server's clock follow it. */
+/** Reads the LSN of a change, and skips the WAL end and server time that follow it. */
 export function readLsn(reader: ByteReader): number {
   const lsn = reader.int64()
   reader.skip(16)
@@ -26,7 +26,6 @@ export function readLsn(reader: ByteReader): number {
 }
 
 interface Begin {
-  /** The commit LSN. */
   readonly commitLsn: number
   /** The commit timestamp, in microseconds since the Unix epoch. */
   readonly timeMicros: number
@@ -38,7 +37,7 @@ export function readBegin(reader: ByteReader): Begin {
   return { commitLsn, timeMicros: reader.int64() + MICROS_TO_2000, transaction: reader.uint32() }
 }
 
-/** The end LSN of the transaction. */
+/** Reads a Commit message, and returns the end LSN of the transaction. */
 export function readCommit(reader: ByteReader): number {
   reader.skip(9)
   return reader.int64()
@@ -57,7 +56,10 @@ export function readTable(reader: ByteReader): LoggedTable {
   return { id, path, identity, columns: Array.from({ length: reader.int16() }, () => readColumn(reader)) }
 }
 
-/** A Type message, sent for a custom type before a Relation message that uses it. A domain has the name of its base type, if that is built in. */
+/**
+ * Reads a Type message, which precedes a Relation message that uses a custom type. A domain over a built-in type is
+ * reported under the base type's name.
+ */
 export function readType(reader: ByteReader): { readonly id: number; readonly name: string } {
   const [id, schema, name] = [reader.uint32(), reader.text(), reader.text()]
   return { id, name: schema === '' ? name : 'text' }
@@ -68,7 +70,10 @@ function readColumn(reader: ByteReader): LoggedColumn {
   return { isIdentity, name: reader.text(), typeId: reader.uint32(), modifier: reader.int32() }
 }
 
-/** The old row of an update or delete. An update has it only if the replica identity is FULL, or its values changed. */
+/**
+ * Reads the old row of an update or delete. An update includes it only with REPLICA IDENTITY FULL, or if the identity
+ * columns changed.
+ */
 export function readOldRow(reader: ByteReader, rows: RowReader): Row | null {
   if (reader.bytes[reader.at] === NEW_ROW) return null
   return reader.uint8() === FULL_OLD_ROW ? rows.readTuple(reader, null) : rows.identity(reader)

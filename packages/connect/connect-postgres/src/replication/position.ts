@@ -8,27 +8,35 @@ export interface Identity {
 }
 
 /**
- * A position in the WAL stream. Transactions arrive in commit order, so it consists of the end of the last completed one and the progress within the
- * next one. The LSNs of individual rows cannot be compared: an earlier row may be committed later.
+ * A position in the WAL stream: the end of the last completed transaction, plus the progress within the next one. A
+ * row's LSN alone is not enough, because transactions arrive in commit order, and a row written earlier may commit
+ * later.
  */
 export interface Position {
   /** All transactions that committed before this LSN are processed. */
   readonly committed: number
-  /** The partially processed transaction, or the last one. */
+  /** The ID of the partially processed transaction, or else of the last completed one. */
   readonly transaction: number | null
-  /** Its changes before this LSN are processed … */
+  /** The transaction's changes before this LSN have been processed. */
   readonly change: number
-  /** … and this many at this LSN: the rows of a COPY share one. Null in offsets of older Debezium versions, which lack it. */
+  /**
+   * How many changes at the LSN `change` have been processed, since the rows of a COPY share one LSN. Null in offsets
+   * from older Debezium versions.
+   */
   readonly done: number | null
-  /** Null in offsets of Debezium. */
+  /** The database that the LSNs belong to. Null in Debezium's offsets. */
   readonly identity: Identity | null
   /** When the last change was committed, in microseconds since the epoch. */
   readonly timeMicros: number
   /** The fields of an incremental snapshot in progress. */
   readonly progress: SourceMap
-  /** The serialized keys of tables whose changes do not identify them; absent if there are none. */
+  /**
+   * The serialized key columns of the tables whose Relation messages do not identify them. Absent if there are none.
+   */
   readonly keys?: string | null
-  /** Which table each topic follows, serialized; absent in offsets of Debezium and of earlier versions. */
+  /**
+   * The serialized mapping of topics to tables (`TopicTables`). Absent in offsets from Debezium and earlier releases.
+   */
   readonly tables?: string | null
 }
 
@@ -38,7 +46,7 @@ const TABLES = 'table_ids'
 /** The offset in the format of Debezium, with the identity of the database. `done` is 0 between two transactions. */
 export function toOffset(position: Position): SourceMap {
   const { committed, transaction, change, done, identity, timeMicros, progress, keys, tables } = position
-  // Every change has one, so it is built without copies.
+  // This runs for every change, so avoid copying objects.
   const offset: Record<string, SourceMap[string]> = {
     lsn_proc: change,
     lsn_commit: committed,
@@ -70,7 +78,7 @@ export function isPartOfSnapshot(offset: SourceMap): boolean {
   return isOfSnapshot && offset['last_snapshot_record'] !== true && offset['snapshot_completed'] !== true
 }
 
-/** Reads an offset of this connector or of Debezium. Throws if it has no LSN. */
+/** Parses an offset written by this connector or by Debezium. Throws if it has no LSN. */
 export function parsePosition(offset: SourceMap): Position {
   const number = (key: string): number | null => (typeof offset[key] === 'number' ? offset[key] : null)
   const change = number('lsn_proc') ?? number('lsn')
@@ -95,7 +103,7 @@ export function parsePosition(offset: SourceMap): Position {
   }
 }
 
-/** The tables that the topics follow according to an offset, including one of an incomplete snapshot. */
+/** Returns the serialized mapping of topics to tables from an offset, even if its snapshot is incomplete. */
 export function storedTables(offset: SourceMap | null): string | null {
   const tables = offset?.[TABLES]
   return typeof tables === 'string' ? tables : null

@@ -30,11 +30,11 @@ export class Replication {
     this.client = client
     this.reader = reader
     this.acknowledged = options.acknowledged
-    // The server closes silent connections. Status updates continue while records wait to be written.
+    // Send status updates on a timer, even under backpressure, because the server closes silent connections.
     this.timer = setInterval(() => this.sendStatusUpdate(), options.intervalMs).unref()
   }
 
-  /** Takes over the connection. Rejects if the slot is in use. */
+  /** Starts replication, taking ownership of the connection. Rejects if the slot is in use. */
   static async start(client: Client, config: PostgresConfig, options: ReplicationOptions): Promise<Replication> {
     const { rows: version } = await client.query<{ server_version_num: string }>('SHOW server_version_num')
     const { rows: timeout } = await client.query<{ wal_sender_timeout: string }>('SHOW wal_sender_timeout')
@@ -54,24 +54,24 @@ export class Replication {
     return new Replication(client, reader, { acknowledged: options.acknowledged, intervalMs })
   }
 
-  /** The backend process that serves this connection. */
+  /** The PID of the backend process that serves this connection. */
   get pid(): number {
     return backendPid(this.client)
   }
 
-  /** How long the server has been silent. It replies to each status update. */
+  /** The time since the server's last message. A healthy server replies to every status update. */
   get silenceMs(): number {
     return Date.now() - this.reader.lastMessageMs
   }
 
-  /** The messages received; an empty array after `timeoutMs` without any. */
+  /** Returns the received messages, or an empty array if none arrive within `timeoutMs`. */
   async next(timeoutMs: number): Promise<readonly Chunk[]> {
     const chunks = await this.reader.next(timeoutMs)
     if (chunks === null) throw new LostConnection('PostgreSQL ended the replication stream.')
     return chunks
   }
 
-  /** Everything that was committed before this LSN is safe. */
+  /** Acknowledges that everything committed before this LSN is safely stored in the topics. */
   acknowledge(lsn: number): void {
     if (lsn <= this.acknowledged) return
     this.acknowledged = lsn
@@ -98,7 +98,7 @@ export class Replication {
 
 const UNITS: Readonly<Record<string, number>> = { ms: 1, s: 1000, min: 60_000, h: 3_600_000, d: 86_400_000 }
 
-/** A duration as PostgreSQL shows it, such as `1min`; 0 means no limit. */
+/** Parses a PostgreSQL duration such as `1min`. 0 means no limit. */
 function parseDurationMs(text: string): number {
   const [, number, unit = 'ms'] = /^(\d+)([a-z]*)$/.exec(text) ?? []
   return Number(number) === 0 || number === undefined ? Infinity : Number(number) * (UNITS[unit] ?? 1)

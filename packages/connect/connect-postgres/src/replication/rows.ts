@@ -51,7 +51,7 @@ export class RowReader {
     return row
   }
 
-  /** The columns for which a row from the stream has the placeholder. */
+  /** Returns the columns of a streamed row that hold the "unavailable" placeholder. */
   unavailableIn(row: Row): readonly string[] {
     return this.columns.flatMap((column) =>
       column?.unavailable !== undefined && row[column.name] === column.unavailable ? [column.name] : [],

@@ -8,21 +8,21 @@ import { type Identity, parseLsn, formatLsn, type Position } from './position.ts
 export interface Slot {
   readonly plugin: string
   readonly database: string
-  /** The process that reads it; null if it is free. */
+  /** The PID of the process that is consuming the slot, or null if the slot is free. */
   readonly activePid: number | null
-  /** What was committed before this LSN is not sent again. */
+  /** The confirmed LSN. Transactions committed before it are not sent again. */
   readonly confirmed: number
-  /** Its creation still waits for transactions, so it has no LSN yet. */
+  /** Whether the slot's creation is still waiting for open transactions, so that it has no LSN yet. */
   readonly isPending: boolean
-  /** The server has removed WAL that the slot needs. */
+  /** Whether the server has removed WAL that the slot needs. */
   readonly isLost: boolean
-  /** The server setting that caused the removal. */
+  /** The server setting that caused the slot to be lost. */
   readonly limit: string
-  /** How many bytes of WAL may still be written before that happens; null without a limit. */
+  /** How many more bytes of WAL can be written before the slot is lost, or null if there is no limit. */
   readonly safeBytes: number | null
 }
 
-/** The server, and the end of its WAL. */
+/** The server's identity, and the end of its WAL. */
 export interface Server extends Identity {
   readonly end: number
   readonly isStandby: boolean
@@ -31,7 +31,7 @@ export interface Server extends Identity {
 const IDLE_LIMIT = 'idle_replication_slot_timeout'
 
 export async function findSlot(sql: Client, name: string): Promise<Slot | null> {
-  // Columns differ between versions of PostgreSQL.
+  // Select `*`, because the columns differ between PostgreSQL versions.
   const { rows } = await sql.query<Record<string, string | number | null>>(
     queryWithTimeout('SELECT * FROM pg_replication_slots WHERE slot_name = $1', [name]),
   )
@@ -62,7 +62,8 @@ export async function keepSlot(sql: Client, name: string): Promise<void> {
 }
 
 export async function identifySystem(replication: Client): Promise<Server> {
-  // Queried first, so that a standby's end of WAL is never attributed to a promoted server.
+  // Check for recovery first. Otherwise, a promotion in between could make a standby's WAL position look like a
+  // primary's.
   const recovery = await replication.query<{ standby: boolean }>('SELECT pg_is_in_recovery() AS standby')
   const isStandby = recovery.rows[0]?.standby === true
   const { rows } = await replication.query<{ systemid: string; timeline: number | string; xlogpos: string }>(
@@ -76,11 +77,16 @@ export async function identifySystem(replication: Client): Promise<Server> {
 export interface CreatedSlot {
   /** The snapshot has what was committed before this LSN, and the slot sends what is committed after it. */
   readonly start: number
-  /** Other transactions can use the snapshot until the connection runs its next command. */
+  /**
+   * The name of the exported snapshot. Other transactions can import it until this connection runs its next command.
+   */
   readonly snapshot: string
 }
 
-/** Creates a slot. This waits for all open write transactions, and the server does not notice meanwhile if the connection is closed. */
+/**
+ * Creates a slot. This waits for all open write transactions, and the server keeps waiting even if the connection is
+ * closed.
+ */
 export async function createSlot(
   replication: Client,
   config: PostgresConfig,
@@ -107,7 +113,10 @@ export async function describeBlockers(sql: Client, pid: number): Promise<string
   return `waiting for the transaction of ${each.join(', ')} to end`
 }
 
-/** Why the slot lacks changes after a position; null if it has them all. Rejects with a retriable error while a standby is behind the position. */
+/**
+ * Returns the reason why the slot lacks changes after a position, or null if it has them all. Rejects with a retriable
+ * error while a standby is behind the position.
+ */
 export async function gapAfter(
   position: Position,
   slot: Slot | null,
@@ -121,7 +130,7 @@ export async function gapAfter(
   if (identity === null) return null
   if (identity.systemId !== server.systemId)
     return `the offset is from the database system ${identity.systemId}, and this is ${server.systemId}`
-  // After a restart, a standby accepts connections before it has replayed all that it had sent.
+  // A restarted standby accepts connections before it has replayed all the WAL that it had already sent, so retry.
   if (server.end < position.committed && server.isStandby)
     throw new LostConnection(`The standby is at ${formatLsn(server.end)}, and has not reached the offset ${at} yet.`)
   if (server.end < position.committed) return `the WAL ends at ${formatLsn(server.end)}, before the offset ${at}`
@@ -136,7 +145,7 @@ export interface ServerLink {
   readonly replication: Client
 }
 
-/** Whether the server's timeline history branched off a position's timeline before that position. */
+/** Whether the server's history diverged from the position's timeline before reaching that position. */
 async function hasLeft(
   { committed }: Position,
   { timeline }: Identity,

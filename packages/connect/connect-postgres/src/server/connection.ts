@@ -6,7 +6,7 @@ import { Client, type ClientConfig, type QueryConfig } from 'pg'
 import type { PostgresConfig } from '../config.ts'
 import { asLostConnection } from './errors.ts'
 
-/** Output formats that do not depend on the server's settings. */
+/** Session settings that make the output formats independent of the server's configuration. */
 const SESSION = [
   "SET DateStyle = 'ISO, YMD'",
   "SET IntervalStyle = 'iso_8601'",
@@ -16,9 +16,10 @@ const SESSION = [
   'SET standard_conforming_strings = on',
   'SET quote_all_identifiers = off',
   "SET lc_monetary = 'C'",
-  // With many partitions the planner overestimates the search for tables, and would JIT-compile it each time.
+  // With many partitions, the planner overestimates the cost of the table search and would JIT-compile it every time.
   'SET jit = off',
-  // Timeouts meant for applications would abort a long snapshot on every attempt. Older versions do not have all of them.
+  // Disable the timeouts that this server version has. They are meant for applications, and would abort a long snapshot
+  // on every attempt.
   `SELECT set_config(name, '0', false) FROM pg_settings WHERE name IN
     ('statement_timeout', 'lock_timeout', 'transaction_timeout', 'idle_in_transaction_session_timeout', 'idle_session_timeout')`,
 ].join('; ')
@@ -34,8 +35,10 @@ export interface ConnectContext {
 }
 
 /**
- * Opens a connection. Its errors surface through its queries; the client emits none that would crash the process. It is closed when the signal is
- * aborted, whoever holds it then: its locks would block migrations, and its slot the next task.
+ * Opens a connection. Errors surface through queries, never as events that would crash the process.
+ *
+ * The connection always closes when the signal is aborted. Otherwise its locks would block migrations, and its slot
+ * would block the next task.
  */
 export async function connect({ config, signal }: ConnectContext, kind: ConnectionKind): Promise<Client> {
   const client = await negotiateTls(config, kind)
@@ -94,14 +97,16 @@ export async function closeClient(client: Client | null): Promise<void> {
   if (isLate === true) client.connection.stream.destroy()
 }
 
-/** The backend process of a connection. */
 export function backendPid(client: Client): number {
   return (client as Client & { readonly processID: number }).processID
 }
 
 const QUERY_TIMEOUT_MS = 30_000
 
-/** A query that should return immediately. Without a response the connection is considered lost, although it is still open: its host has vanished. */
+/**
+ * Adds a timeout to a query that should return immediately. This detects a connection that is still open although its
+ * host has vanished.
+ */
 export function queryWithTimeout(text: string, values: readonly unknown[] = []): QueryConfig {
   return { text, values: [...values], query_timeout: QUERY_TIMEOUT_MS } as QueryConfig
 }
@@ -116,7 +121,7 @@ async function tlsOptions(config: PostgresConfig): Promise<ClientConfig['ssl']> 
     read(config['database.sslkey']),
   ])
   return {
-    // With a root certificate, libpq verifies the server in this mode too.
+    // Like libpq, verify the server in `require` mode too if a root certificate is given.
     rejectUnauthorized: mode.startsWith('verify') || (mode === 'require' && ca !== undefined),
     ...(mode !== 'verify-full' && { checkServerIdentity: () => undefined }),
     ...(ca !== undefined && { ca }),

@@ -18,8 +18,8 @@ export function batchBytes({ bufferBytes }: { readonly bufferBytes: number }): n
 }
 
 /**
- * Runs `COPY … TO STDOUT` or `START_REPLICATION` as a query of `pg`. While more than `limitBytes` wait to be read, it reads nothing from the socket. The
- * messages are copied, because `pg` reuses its buffer.
+ * Runs `COPY … TO STDOUT` or `START_REPLICATION` as a `pg` query. It pauses the socket while more than `limitBytes` are
+ * buffered. Messages are copied, because `pg` reuses its buffer.
  */
 export class CopyReader implements Submittable {
   /** When the last message arrived. */
@@ -43,7 +43,10 @@ export class CopyReader implements Submittable {
     this.limitBytes = limitBytes
   }
 
-  /** The messages received; an empty array after `timeoutMs` without any, and null at the end. Rejects with the error that ended it. */
+  /**
+   * Returns the received messages, an empty array after `timeoutMs` without any, or null at the end of the stream.
+   * Rejects if the stream has failed.
+   */
   async next(timeoutMs: number): Promise<readonly Chunk[] | null> {
     if (this.waitingBytes === 0 && this.result === null) await this.waitForChange(timeoutMs)
     this.closeChunk()
@@ -133,7 +136,7 @@ export class CopyReader implements Submittable {
     this.end = 0
   }
 
-  /** Later messages are written into the same page, after this chunk. */
+  /** Completes the current chunk. Later messages use the rest of the same page. */
   private closeChunk(): void {
     if (this.ends.length === 0) return
     this.full.push({ bytes: this.page, start: this.start, ends: this.ends })

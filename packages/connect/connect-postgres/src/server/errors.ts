@@ -9,9 +9,12 @@ export class LostConnection extends Error {
 export const INSUFFICIENT_PRIVILEGE = '42501'
 export const LOCK_NOT_AVAILABLE = '55P03'
 
-/** Network errors, and those of a server that is starting, stopping, out of connections, or has terminated the session of a stalled worker. */
+/**
+ * The SQLSTATE codes of transient errors: network failures, server startup or shutdown, too many connections, and a
+ * stalled session that was terminated.
+ */
 const TRANSIENT = /^(08|53|57P|25P03)/
-/** A deadlock, and a recovery conflict on a standby. */
+/** The SQLSTATE codes for a deadlock and for a recovery conflict on a standby. */
 const CONFLICT = /^40(P01|001)/
 
 /** Marks connection errors and conflicts as retriable, and leaves others unchanged. */
@@ -31,7 +34,7 @@ function isNetworkError(error: Error & { readonly code?: string }): boolean {
   return /^E(AI_)?[A-Z]+$/.test(error.code ?? '') || /^Connection terminated|not queryable|timeout/.test(error.message)
 }
 
-/** Undefined table, and undefined schema. */
+/** Whether the error reports an undefined table or schema. */
 export function isMissing(error: unknown): boolean {
   return error instanceof DatabaseError && (error.code === '42P01' || error.code === '3F000')
 }

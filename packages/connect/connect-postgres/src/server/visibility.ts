@@ -7,7 +7,7 @@ import { LostConnection } from './errors.ts'
 const POLL_MS = 50
 const ATTEMPTS = 200
 
-/** Returns whether what is read from now on may lack the changes of a transaction. */
+/** Returns a predicate for the transactions whose changes may not yet be visible to new queries. */
 export async function unseenTransactions(sql: Client): Promise<(transaction: number) => boolean> {
   const { rows } = await sql.query<{ snapshot: string }>(
     queryWithTimeout('SELECT txid_current_snapshot()::text AS snapshot'),
@@ -19,7 +19,10 @@ export async function unseenTransactions(sql: Client): Promise<(transaction: num
   return (transaction) => open.has(transaction) || (transaction - first) >>> 0 < 2 ** 31
 }
 
-/** The transactions that may already be in the WAL but are not visible yet. Not every user has the privilege to see other sessions' activity. */
+/**
+ * Returns the transactions that may already be in the WAL but are not visible yet. It must also work for users who may
+ * not see other sessions' activity.
+ */
 export async function committingTransactions(sql: Client): Promise<readonly number[]> {
   const { rows } = await sql.query<{ id: string }>(
     queryWithTimeout(`SELECT backend_xid::text AS id FROM pg_stat_activity

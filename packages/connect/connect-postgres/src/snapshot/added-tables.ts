@@ -21,17 +21,17 @@ import { markLog, snapshotTable, type TableSnapshot } from './table-snapshot.ts'
 export interface AddedTablesDeps extends SearchDeps {
   readonly partition: SourceMap
   readonly overlap: Overlap
-  /** The last transaction of the position where streaming started; null if it is unknown. */
+  /** The ID of the last transaction at the position where streaming started, or null if it is unknown. */
   readonly transaction: number | null
   /** The OIDs of the tables that existed when the task started. */
   readonly oldTables: ReadonlySet<number>
 }
 
-/** A table whose snapshot is taken. */
+/** A table whose snapshot has been opened. */
 interface OpenTable extends TableSnapshot {
   readonly table: PublishedTable & NamedTable
   readonly isPartial: boolean
-  /** Null until streaming has reached the snapshot. */
+  /** The reader for the table's rows. Null until streaming has reached the snapshot's LSN. */
   rows: Snapshot | null
 }
 
@@ -39,17 +39,17 @@ interface OpenTable extends TableSnapshot {
 interface Selection {
   readonly condition?: string
   readonly truncated: readonly number[]
-  /** The text of `TopicTables` for the offset of the last row. */
+  /** The serialized `TopicTables` to store in the last row's offset. */
   readonly tablesAfter: string
 }
 
 /** A table that cannot be read for now. */
 interface Delay {
   readonly table: string
-  /** How often it was locked. */
+  /** How many attempts have found the table locked. */
   readonly attempts: number
   readonly notBeforeMs: number
-  /** Why PostgreSQL rejected it; null if it was locked. */
+  /** PostgreSQL's error message, or null if the table was merely locked. */
   readonly reason: string | null
 }
 
@@ -57,39 +57,51 @@ const INTERVAL_MS = 1_000
 const LOCKED_MS = 5_000
 const REJECTED_MS = 10_000
 const MAX_LOCK_MS = 2_000
-/** The search takes at most a small fraction of the time, however many tables there are. */
+/**
+ * The pause after a search, as a multiple of its duration. This keeps searching cheap however many tables there are.
+ */
 const PAUSE_PER_SEARCH = 50
-/** A search also takes long if the worker stalls. */
+/**
+ * The maximum pause between searches. Without it, a search that was slow because the worker stalled would cause a very
+ * long pause.
+ */
 const MAX_PAUSE_MS = 30_000
 const WAIT_MS = 1_000
-/** Privilege and name errors, an exceeded limit such as that on slots, and operations that a standby does not support. */
+/**
+ * The SQLSTATE codes with which PostgreSQL rejects a table: privilege and name errors, exceeded limits (such as on
+ * slots), and operations unsupported on a standby.
+ */
 const REJECTED = /^(42|3F|53[34]|25006|55000)/
 
 /**
- * Snapshots the tables that were created, gained a key or replaced another since the connector started, and the suspect
- * keys of `DeferredKeys`. Their rows are emitted at their exact WAL position:
+ * Snapshots tables that were created, gained a key or replaced another table after the connector started. It also
+ * rereads the suspect keys of `DeferredKeys`. The rows are emitted at their exact WAL position:
  *
- * 1. A search finds changes in the catalog. The WAL is streamed up to that point, because it may have changes of earlier tables with the same names.
- * 2. For each table in turn, a snapshot is taken, the WAL is streamed up to it, and the rows follow.
+ * 1. A search finds changes in the catalog. The WAL is streamed up to that point first, because it may have changes of
+ *    earlier tables with the same names.
+ * 2. For each table in turn, a snapshot is taken, the WAL is streamed up to it, and the rows are emitted.
  *
- * After a crash the offset, or the comment of the connector's own publication, records which rows are not in the topics, and they are read again.
+ * Unread tables are recorded in the offset or in the publication's comment, so they are read again after a crash.
  */
 export class AddedTables {
   private readonly deps: AddedTablesDeps
   private readonly search: TableSearch
-  /** What is pending until streaming reaches it. */
+  /** The result of the last search, held until streaming reaches its WAL position. */
   private found: { readonly findings: CatalogState; readonly wanted: readonly Placement[] } | null = null
   private unread: UnreadTable[] = []
   /** The foreign keys at the time when `unread` was listed. */
   private foreignKeys = new ForeignKeys([])
   private open: OpenTable | null = null
-  /** Tables whose records may not be in the topics yet. They are when the offset has passed `lsn`. */
+  /**
+   * Tables whose rows were emitted but may not be in the topics yet. Each is confirmed once the offset passes its
+   * `lsn`.
+   */
   private unconfirmed: readonly { readonly id: number; readonly lsn: number }[]
   private nextSearchMs = 0
   private hasSearched = false
   /** A signaling table that existed at startup. It may contain old signals, which were handled long ago. */
   private oldSignals: number | null = null
-  /** By table OID. */
+  /** The tables that cannot be read yet, by OID. */
   private readonly delays = new Map<number, Delay>()
 
   constructor(deps: AddedTablesDeps) {
@@ -99,7 +111,10 @@ export class AddedTables {
     this.unconfirmed = newTables.map((id) => ({ id, lsn }))
   }
 
-  /** The next rows; null if there are none, so that streaming can continue. Everything that was committed before `safe` is in the topics. */
+  /**
+   * Returns the next rows, or null if there are none and streaming can continue. `safe` is the LSN up to which all
+   * changes are in the topics.
+   */
   async next(safe: number): Promise<readonly SourceItem[] | null> {
     const { log } = this.deps
     if (this.open !== null) return log.isAtLimit ? this.nextRows(this.open) : null
@@ -152,7 +167,7 @@ export class AddedTables {
     log.stopAt(await markLog(sql))
   }
 
-  /** Once the offset has advanced past a table's rows, they are in the topic. */
+  /** Marks tables as read once the committed offset has passed their rows. */
   private async noteSafe(safe: number): Promise<void> {
     const { publications, sql } = this.deps
     const done = this.unconfirmed.filter(({ lsn }) => lsn <= safe).map(({ id }) => id)
@@ -177,7 +192,10 @@ export class AddedTables {
     return tables
   }
 
-  /** The signaling table comes last, because its signals can trigger snapshots of the others. */
+  /**
+   * Sorts the tables for reading. The signaling table comes last, because its signals can trigger snapshots of the
+   * others.
+   */
   private inOrder(unread: readonly UnreadTable[]): UnreadTable[] {
     const named = unread.map((one) => ({ ...one, path: one.table.path }))
     return this.foreignKeys
@@ -185,18 +203,22 @@ export class AddedTables {
       .toSorted((one, other) => Number(this.isForSignals(one)) - Number(this.isForSignals(other)))
   }
 
-  /** A table that only lost its key needs no snapshot: its rows are already in the topic. */
+  /**
+   * Whether a table needs a snapshot. A table that merely lost its key does not, because its rows are already in the
+   * topic.
+   */
   private needsRows(table: Placement, whole: string): boolean {
     const { context, log } = this.deps
     const { path, wanted, present, isUnread } = table
     if (wanted === null || (present === whole && !isUnread)) return false
     if (this.isForSignals(table)) return isUnread || present === null
     if (!this.isOld(table) || log.tables.topics.has(tableKey(path))) return true
-    // These modes never read existing rows. Tables that are found at startup may be old ones that were included since.
+    // The table existed at startup and may just have been added to the include list. `no_data` and `never` do not read
+    // such existing rows.
     return context.config['snapshot.mode'] !== 'no_data' && context.config['snapshot.mode'] !== 'never'
   }
 
-  /** Whether the first search has found a table that was there before the task. */
+  /** Whether this is the first search and the table existed before the task started. */
   private isOld({ id, isUnread }: Placement): boolean {
     return !this.hasSearched && !isUnread && this.deps.oldTables.has(id)
   }
@@ -209,7 +231,7 @@ export class AddedTables {
     return hasElapsed(this.delays.get(id)?.notBeforeMs ?? 0, REJECTED_MS)
   }
 
-  /** Skips tables that are gone, and temporarily those that are locked or that PostgreSQL rejects. */
+  /** Runs an action for a table. A dropped table is skipped, and a locked or rejected table is retried later. */
   private async attempt({ id, path }: UnreadTable['table'], action: () => Promise<boolean>): Promise<void> {
     const { log } = this.deps.context
     const table = path.join('.')
@@ -240,7 +262,7 @@ export class AddedTables {
     this.deps.log.stopAt(this.open?.lsn ?? Infinity)
   }
 
-  /** Returns false if the table is locked. */
+  /** Opens the snapshot of a table. Returns false if the table is locked. */
   private async take({ table, publish, isPartial = false }: UnreadTable): Promise<boolean> {
     const { context, publications, sql } = this.deps
     const { id, path } = table
@@ -279,7 +301,7 @@ export class AddedTables {
     log.tables.deferred.clearSuspects(tableKey(open.table.path))
     if (!open.isPartial) {
       log.tables.topics.follow(open.table)
-      // Offsets before the last row have the same LSN as the one after it.
+      // Wait for a later LSN, because the offsets before and after the table's last row have the same LSN.
       this.unconfirmed = [...this.unconfirmed, { id: open.table.id, lsn: log.position.committed + 1 }]
     }
     log.noteTables()
@@ -299,9 +321,10 @@ export class AddedTables {
     const { topics } = log.tables
     const name = tableKey(table.path)
     if (topics.hasFormerRows(name) && !hasTruncations(context.config)) warnings.replaced(name)
-    // A chunk of an incremental snapshot may be from the former table.
+    // A pending incremental snapshot chunk may have come from the table that was replaced.
     log.snapshot.onTableReplaced(table.path)
-    // The truncate event cascades in a copy. A custom SELECT may not return all rows of a dependent table.
+    // The truncate event cascades in a downstream copy, so reread the dependent tables too. Exclude those with a custom
+    // SELECT, which may not return all rows.
     if (topics.has(name) && hasTruncations(context.config))
       for (const path of this.foreignKeys.dependents(table.id))
         if (selectOverride(context.properties, path) === null) topics.release(tableKey(path))
@@ -333,7 +356,10 @@ export class AddedTables {
     })
   }
 
-  /** Handles the signals that predate the publication of their table. The stream has the later ones, and all watermarks. */
+  /**
+   * Handles the signals that were written before the signaling table was published. Later signals, and all watermarks,
+   * arrive through the stream.
+   */
   private async applySignals(reader: Client, table: UnreadTable['table']): Promise<void> {
     const { events, log, transaction } = this.deps
     const since = transaction === null ? 'false' : `age(xmin) <= age('${transaction}'::xid)`
@@ -350,8 +376,8 @@ export class AddedTables {
 }
 
 /**
- * The lock timeout of an attempt, which waits for a table's writers. New writers queue behind it, so a table that is never idle is locked once the current
- * writers finish. The 4th attempt, the 8th, the 16th and so on wait long.
+ * Returns the lock timeout for an attempt. Only attempts 4, 8, 16 and so on wait long. New writers queue behind a
+ * waiting lock request, so a long wait succeeds even on a table that is never idle.
  */
 function lockMs(attempt: number): number {
   const isPowerOfTwo = (attempt & (attempt - 1)) === 0

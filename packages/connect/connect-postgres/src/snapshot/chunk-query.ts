@@ -2,12 +2,15 @@ import type { ChunkRequest, RowKey } from '@millrace/cdc'
 import { escapeIdentifier, escapeLiteral } from 'pg'
 import { whereClause, type PublishedTable, fromClause } from '../tables/published-tables.ts'
 
-/** The queries that read a table sorted by some of its columns. The database compares their values, which are passed in its text format. */
+/**
+ * Builds the queries that read a table in chunks, sorted by key columns. Key values are passed as text, and only the
+ * database compares them.
+ */
 export class ChunkQuery {
   private readonly published: PublishedTable
   private readonly order: readonly string[]
   private readonly request: ChunkRequest
-  /** The values of the key as text. */
+  /** The select list that returns the key values as text. */
   private readonly keys: string
 
   constructor(published: PublishedTable, order: readonly string[], request: ChunkRequest) {
@@ -17,13 +20,13 @@ export class ChunkQuery {
     this.keys = this.order.map((name, at) => `${name}::text AS chunk_key_${at}`).join(', ')
   }
 
-  /** The maximum key. */
+  /** Returns the query for the table's maximum key. */
   maxKey(): string {
     const notNull = this.order.map((name) => `${name} IS NOT NULL`)
     return `SELECT ${this.keys} ${this.from(notNull)} ORDER BY ${this.order.join(' DESC, ')} DESC LIMIT 1`
   }
 
-  /** The next rows. Each has its key before the columns. */
+  /** Returns the query for the next chunk. Each result row has the key first, then the columns. */
   rows(columns: readonly string[], until: RowKey, size: number): string {
     const { after } = this.request
     const names = columns.map((name) => escapeIdentifier(name)).join(', ')

@@ -42,20 +42,23 @@ interface OpenTable {
   readonly events: TableEvents
 }
 
-/** What decides which columns and rows of a table are read. */
+/** The catalog state that determines which columns and rows of a table are read. */
 interface Shape {
-  /** With all its columns, published or not. */
+  /** The table with all its columns, published or not. */
   readonly table: LoggedTable
-  /** Changes whenever the publications or their entries for the table change. */
+  /** A token that changes whenever the publications, or their entries for the table, change. */
   readonly publications: unknown
 }
 
 interface ChunkDeps extends Pick<StartDeps, 'context' | 'events' | 'publications' | 'sql'> {
-  /** Transactions that may be in the WAL before the change reader's start position, so that it does not know them. */
+  /** Transactions that the change reader may never see, because they may precede its start position in the WAL. */
   readonly earlier?: readonly number[]
 }
 
-/** Much faster than `pg_publication_tables`, which lists all tables first. */
+/**
+ * Selects row versions that reveal changes to a table's publications. This is much faster than `pg_publication_tables`,
+ * which lists all tables first.
+ */
 const PUBLICATION_VERSIONS = `
   SELECT xmin::text FROM pg_publication WHERE pubname = ANY ($1)
   UNION ALL SELECT xmin::text FROM pg_publication_rel WHERE prrelid = $2 ORDER BY 1`
@@ -69,7 +72,7 @@ export class PostgresChunks implements ChunkSource {
   private readonly deps: ChunkDeps
   private readonly signals: string
   private open: OpenTable | null = null
-  /** The last watermarks, and an LSN after them. */
+  /** The ID of the most recently written watermarks, and an LSN after them. */
   private written: { readonly id: string; readonly lsn: number } | null = null
 
   constructor(deps: ChunkDeps) {
@@ -85,7 +88,10 @@ export class PostgresChunks implements ChunkSource {
     await awaitResponse(this.deps.sql.query(`DELETE FROM ${this.signals} WHERE id = $1`, [id]))
   }
 
-  /** Watermarks never arrive if their table was not published when they were written. Streaming has reached `committed`. */
+  /**
+   * Detects watermarks that will never arrive, because the signaling table was not published when they were written.
+   * `committed` is the LSN that streaming has reached.
+   */
   async checkWatermarks(snapshot: IncrementalSnapshot, committed: number): Promise<void> {
     const id = snapshot.pendingWindowId
     if (id === null) return
@@ -133,7 +139,10 @@ export class PostgresChunks implements ChunkSource {
     return page && { ...page, path: table.path, events, identity, until, mayMiss: mayLack }
   }
 
-  /** Locks the table that currently has a name. While it is unchanged, its records share their schemas. */
+  /**
+   * Locks the table that currently has this name. The result is reused while the table is unchanged, so that its
+   * records share their schemas.
+   */
   private async openTable(sql: Client, name: string): Promise<OpenTable> {
     const { context, events } = this.deps
     const known = this.open?.published.path.join('.') === name && (await this.isSame(sql, this.open)) ? this.open : null
@@ -158,9 +167,10 @@ export class PostgresChunks implements ChunkSource {
     const { publications } = this.deps
     const found = (await publishedTables(sql, publications)).find(({ path }) => path.join('.') === name)
     if (found === undefined) throw new Error(`${name} is not in the publication ${publications.names.join(' or ')}`)
-    // It may have been altered or replaced before the lock was granted.
+    // The table may have been altered or replaced before the lock was granted.
     if (!(await lock(sql, found))) throw new TableLocked()
-    // The lock does not block changes to publications. The shape is read first, so that the next chunk detects them.
+    // The lock does not block changes to publications. Read the shape first, so that the next chunk detects any
+    // concurrent change.
     const shape = await this.readShape(sql, found)
     const [published] = await publishedTables(sql, publications, found.id)
     if (published === undefined) throw new TableLocked()
@@ -191,7 +201,7 @@ export class PostgresChunks implements ChunkSource {
   }
 }
 
-/** Locks a table against DDL until the transaction ends. Returns false if it no longer has its name. */
+/** Locks a table against DDL until the transaction ends. Returns false if it was renamed or dropped. */
 async function lock(sql: Client, table: PublishedTable): Promise<boolean> {
   if (!(await hasName(sql, table))) return false
   await sql.query(`LOCK TABLE ${fromClause(table)} IN ACCESS SHARE MODE`)
@@ -203,7 +213,7 @@ async function highestKey(sql: Client, query: ChunkQuery): Promise<RowKey | null
   return rows[0] ?? null
 }
 
-/** Where the values after the first ones begin. */
+/** Returns the offset in a COPY line after skipping `count` tab-separated values. */
 function afterTabs(bytes: Buffer, start: number, count: number): number {
   let at = start
   for (let left = count; left > 0; at++) if (bytes[at] === TAB) left--

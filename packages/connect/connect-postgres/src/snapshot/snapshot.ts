@@ -46,15 +46,15 @@ interface CommonDeps {
   readonly position: Position
   /** A dedicated connection for the snapshot. */
   readonly sql: Client
-  /** Sees the database as it is now. */
+  /** A connection outside the snapshot, which sees the current state of the database. */
   readonly present: Client
   readonly bufferBytes: number
   readonly log: Logger
   /** The offset of all records but the last. */
   readonly offset: SourceMap
-  /** The OIDs of the tables whose topics may have rows of other tables, and get a truncate event. */
+  /** The OIDs of the tables that get a truncate event, because their topics may have rows of other tables. */
   readonly truncated: readonly number[]
-  /** Only rows that meet this SQL condition are read, also from an overridden query. */
+  /** An SQL condition that limits the rows to read. It also applies to a select override. */
   readonly condition?: string
 }
 
@@ -65,7 +65,7 @@ interface AllTables {
 }
 
 interface AddedTable {
-  /** The only table to read. It came after the others, whose changes are in the topics already. */
+  /** The only table to read: one that was added after streaming of the other tables began. */
   readonly later: PublishedTable
 }
 
@@ -76,7 +76,7 @@ interface OpenTable {
   readonly events: TableEvents
   readonly rows: RowReader
   readonly copy: CopyReader
-  /** Reads the rows; null for the connection of the snapshot. */
+  /** A separate connection that reads the rows, or null if the snapshot's connection does. */
   readonly own: Client | null
 }
 
@@ -84,7 +84,7 @@ interface OpenTable {
 export class Snapshot {
   /** The task status: what it is reading. */
   status = 'starting the snapshot'
-  /** All rows were returned. */
+  /** Whether all rows have been returned. */
   isComplete = false
   /** Where streaming starts. */
   readonly position: Position
@@ -103,7 +103,10 @@ export class Snapshot {
     this.commitInfo = toCommitInfo(position.timeMicros, position.transaction)
   }
 
-  /** The next records, or none yet after `timeoutMs`. The last ones have the position where streaming starts. Returns null when there are no more. */
+  /**
+   * Returns the next records, an empty array if none arrive within `timeoutMs`, or null at the end. The final records
+   * carry the position where streaming starts.
+   */
   async next(timeoutMs: number): Promise<readonly SourceItem[] | null> {
     if (this.isComplete) return null
     this.tables ??= await this.selectTables()
@@ -134,7 +137,7 @@ export class Snapshot {
     }
   }
 
-  /** Releases the lock on the last table, which blocks its migrations. */
+  /** Releases the lock on the table that was just read, so that migrations can proceed. */
   private async unlock(): Promise<readonly SourceItem[]> {
     await this.deps.sql.query('ROLLBACK TO SAVEPOINT one_table')
     return []
@@ -156,7 +159,7 @@ export class Snapshot {
     return items
   }
 
-  /** The topic may have rows of another table that had the name before. */
+  /** Emits a truncate event, because the topic may have rows of an earlier table with the same name. */
   private truncation(table: OpenTable): readonly SourceItem[] {
     return asTransaction(this.records(table, { operation: 't', after: null, snapshot: 'true' }))
   }
@@ -188,7 +191,10 @@ export class Snapshot {
     return (await ForeignKeys.read(sql)).parentsFirst(tables, ({ id }) => id)
   }
 
-  /** Starts a table. It may have changed since the snapshot was taken, but cannot while it is read. Returns null if it is skipped or retried. */
+  /**
+   * Locks a table and starts reading it. The table may have changed since the snapshot was taken. Returns null if it is
+   * skipped or will be retried.
+   */
   private async open(chosen: PublishedTable): Promise<OpenTable | null> {
     const { config, events, sql, present, bufferBytes, log } = this.deps
     const published = await this.lockTable(chosen)
@@ -196,7 +202,7 @@ export class Snapshot {
       log.warn({ table: chosen.path.join('.') }, 'the snapshot skips a table that was dropped since it began')
       return null
     }
-    // The custom SELECT names the table, and would now read a different one, or none.
+    // A custom SELECT uses the table's old name, so after a rename it would read the wrong table or fail.
     if (
       qualifiedName(published) !== qualifiedName(chosen) &&
       selectOverride(this.deps.properties, chosen.path) !== null
@@ -207,13 +213,15 @@ export class Snapshot {
       )
       return null
     }
-    // The rows belong to the name that the table had at the snapshot. A later name gets them when streaming reaches the rename.
+    // Emit the rows under the name that the table had at the snapshot. A new name gets them when streaming reaches the
+    // rename.
     const { path } = chosen
     this.status = `snapshot: reading ${path.join('.')} after ${this.marked.count} rows`
     const described = await describeTable(present, chosen)
     const table = await readableTable(present, config, described)
     const own = events.table(table)
-    // The rows of a rewritten table are invisible to older snapshots. The stream replays what has changed in them since.
+    // Older snapshots cannot see the rows of a rewritten table, so read its current rows. Streaming replays the changes
+    // in between.
     const isRewritten = (await readFileNodes(sql, published)) !== (await readFileNodes(present, published))
     const reading = isRewritten ? await currentReader(this.deps, published) : null
     if (isRewritten && reading === null) {
@@ -243,7 +251,7 @@ export class Snapshot {
       } catch (error) {
         if (!isMissing(error)) throw error
       }
-      // It was renamed or dropped meanwhile.
+      // The table was renamed or dropped in the meantime.
       await sql.query('ROLLBACK TO SAVEPOINT one_table')
     }
   }
@@ -275,7 +283,10 @@ export class Snapshot {
   }
 }
 
-/** Rows that row-level security would hide are an error, as for pg_dump: the WAL has their changes. */
+/**
+ * Makes a query fail if row-level security would hide rows, as pg_dump does. The snapshot needs all rows, because the
+ * WAL has changes for all of them.
+ */
 export const ALL_ROWS = 'SET row_security = off'
 
 /** Begins a transaction that imports an exported snapshot. */
@@ -283,7 +294,10 @@ export function beginWith(snapshot: string): string {
   return `BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SET TRANSACTION SNAPSHOT '${snapshot}'; ${ALL_ROWS}`
 }
 
-/** A connection that sees a table's current state; null if a migration is waiting for the snapshot's lock, behind which it would block forever. */
+/**
+ * Opens a connection that sees a table's current state. Returns null if a migration is waiting for the snapshot's lock,
+ * because the new connection would queue behind it forever.
+ */
 async function currentReader(owner: ConnectContext, table: PublishedTable): Promise<Client | null> {
   const reader = await connect(owner, 'sql')
   try {

@@ -29,17 +29,19 @@ export interface CatalogState {
   /** The captured tables. */
   readonly tables: readonly CurrentTable[]
   readonly options: PartitionOptions
-  /** What the connector's own publications lack. */
+  /** The tables that are not yet in the right one of the connector's publications, or are still unread. */
   readonly misplaced: readonly Placement[]
 }
 
 /** A table whose rows are to be read. */
 export interface UnreadTable extends Pick<TableRequest, 'table' | 'publish'> {
-  /** Only the rows of its suspect keys are read. */
+  /** Whether to read only the rows with suspect keys. */
   readonly isPartial?: boolean
 }
 
-/** Compares the tables of the database with those that the topics follow, and determines whose rows are missing. */
+/**
+ * Compares the database's tables with those that the topics were filled from, to find tables whose rows are missing.
+ */
 export class TableSearch {
   private readonly deps: SearchDeps
   private readonly topics: TopicTables
@@ -49,7 +51,7 @@ export class TableSearch {
     this.topics = deps.log.tables.topics
   }
 
-  /** Returns null if a lock keeps the catalog from being read. */
+  /** Reads the catalog. Returns null if a lock prevents that. */
   find(): Promise<CatalogState | null> {
     const { context, events, publications, sql } = this.deps
     return unlessLocked(sql, async () => {
@@ -66,7 +68,7 @@ export class TableSearch {
     return this.topics.differs(tables, options) || this.deps.log.tables.hasOldSchemas(all)
   }
 
-  /** Applies findings once streaming has reached their position. */
+  /** Applies a catalog state. Call this once streaming has reached the position at which it was read. */
   async apply({ all, tables, options }: CatalogState): Promise<void> {
     const { log, warnings } = this.deps
     for (const name of this.topics.compare(tables, options)) warnings.lostPartition(name)
@@ -74,7 +76,10 @@ export class TableSearch {
     log.noteTables()
   }
 
-  /** The tables whose topics lack rows, and those of `wanted`. Warns of those that cannot be read because they are not published. */
+  /**
+   * Returns the tables to read: those in `wanted`, and those whose topics lack rows. Warns about tables that cannot be
+   * read because they are not published.
+   */
   unread({ tables }: CatalogState, wanted: readonly Placement[]): readonly UnreadTable[] {
     const suspects = tables.filter(({ path }) => this.topics.isSuspect(tableKey(path)))
     return [
@@ -88,7 +93,7 @@ export class TableSearch {
     const lacking = tables.filter(({ id, path }) => this.topics.needsSnapshot(tableKey(path)) && !wanted.some(is(id)))
     const { own } = publications
     if (own !== null) {
-      // The others are wanted now, or published by the next search.
+      // Unpublished tables are either in `wanted` already, or will be published by the next search.
       const published = lacking.filter(({ isPublished }) => isPublished)
       return [...published, ...wanted].map((table) => this.ofOwn(own, table))
     }
@@ -113,7 +118,10 @@ export class TableSearch {
     return { table, publish }
   }
 
-  /** With `filtered` the connector adds tables, but at run time none on which updates would then fail. */
+  /**
+   * Whether the connector may add a table to a `filtered` publication while running. It never adds a table on which
+   * updates would then fail.
+   */
   private mayPublish({ hasIdentity, isPartitioned }: CurrentTable): boolean {
     const { config } = this.deps.context
     const isLogged = !isPartitioned || config['publish.via.partition.root']

@@ -21,12 +21,18 @@ export interface TableSnapshot {
   readonly lsn: number
 }
 
-/** A standby rejects the lock with these codes: read-only transaction, and object not in prerequisite state. */
+/**
+ * The errors that mean the lock cannot be taken: a missing privilege, or a standby's "read-only transaction" and
+ * "object not in prerequisite state".
+ */
 const NO_LOCK: ReadonlySet<string> = new Set([INSUFFICIENT_PRIVILEGE, '25006', '55000'])
-/** On a standby, a new slot waits for a WAL record from the primary, which no `lock_timeout` limits. */
+/**
+ * The timeout for creating a slot. On a standby, creation waits for a WAL record from the primary, and `lock_timeout`
+ * does not apply.
+ */
 const SLOT_MS = 30_000
 
-/** Takes a snapshot of one table at a known LSN. Returns null if the table is locked, or no longer has its name. */
+/** Takes a snapshot of one table at a known LSN. Returns null if the table is locked, or was renamed or dropped. */
 export async function snapshotTable(
   sql: Client,
   owner: ConnectContext,
@@ -34,10 +40,10 @@ export async function snapshotTable(
 ): Promise<TableSnapshot | null> {
   const reader = await connect(owner, 'sql')
   const begin = async (snapshot: string): Promise<boolean> => {
-    // Streaming would be blocked by a lock that another session acquires before the rows are read.
+    // Lock the table now. If another session locked it before the rows are read, streaming would be blocked.
     await reader.query(`${beginWith(snapshot)}; ${SHORT_LOCKS}`)
     await reader.query(`LOCK TABLE ${fromClause(request.table)} IN ACCESS SHARE MODE`)
-    // A missing privilege is detected before the topic gets a truncate event.
+    // Check the SELECT privilege now, before the topic gets a truncate event.
     await reader.query(`SELECT FROM ${fromClause(request.table)} LIMIT 0`)
     return hasName(reader, request.table)
   }
@@ -54,16 +60,17 @@ export async function snapshotTable(
   }
 }
 
-/** Returns false if another table has the name now. */
+/** Starts reading from an exported snapshot. Returns false if another table has taken the name. */
 type Begin = (snapshot: string) => Promise<boolean>
 
 /**
- * Blocks the table's writers for a few milliseconds. A transaction holds its locks until its changes are visible, so under the lock the WAL has no commit
- * that the snapshot lacks.
+ * Takes the snapshot under a lock that blocks the table's writers for a few milliseconds. Writers hold their locks
+ * until their changes are visible, so the snapshot includes every commit to the table that is in the WAL.
  */
 function underLock(sql: Client, { table, lockMs, publish }: TableRequest, begin: Begin): Promise<number | null> {
   return unlessLocked(sql, async () => {
-    // Nobody can be waiting for this transaction yet, so a long wait aborts no application. The lock on a partitioned table is one of many.
+    // This transaction holds no locks yet, so a long wait cannot deadlock an application. That is not true for a
+    // partitioned table, which needs many locks.
     if (!table.isPartitioned) await sql.query(queryWithTimeout(`SET LOCAL lock_timeout = ${lockMs}`))
     await sql.query(
       queryWithTimeout(`${IDLE_TIMEOUT}; LOCK TABLE ${fromClause(table)} IN SHARE ROW EXCLUSIVE MODE; ${SHORT_LOCKS}`),
@@ -76,7 +83,10 @@ function underLock(sql: Client, { table, lockMs, publish }: TableRequest, begin:
   })
 }
 
-/** For a user who may only read the table, and on a standby. A new slot waits for all write transactions on the server. */
+/**
+ * Takes the snapshot through a new slot, for standbys and for users who may only read the table. Creating the slot
+ * waits for all write transactions on the server.
+ */
 async function fromSlot(owner: ConnectContext, { lockMs }: TableRequest, begin: Begin): Promise<number | null> {
   const replication = await connect(owner, 'replication')
   const timer = setTimeout(() => void closeClient(replication), SLOT_MS)
@@ -93,7 +103,10 @@ async function fromSlot(owner: ConnectContext, { lockMs }: TableRequest, begin: 
   }
 }
 
-/** Returns the end of the WAL. It may not be flushed yet, so the transaction is assigned an ID: its commit advances the WAL. */
+/**
+ * Returns the end of the WAL. It also assigns a transaction ID, so that the commit advances the WAL past this position,
+ * which may not be flushed yet.
+ */
 export async function markLog(sql: Client): Promise<number> {
   const { rows } = await sql.query<{ lsn: string }>(
     queryWithTimeout(`SELECT (CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn()

@@ -8,7 +8,7 @@ import { type CatalogKey, readKeys } from './table-keys.ts'
 /** A column as a Relation message describes it. */
 export interface LoggedColumn {
   readonly name: string
-  /** It is part of the replica identity. */
+  /** Whether the column is part of the replica identity. */
   readonly isIdentity: boolean
   readonly typeId: number
   readonly modifier: number
@@ -16,7 +16,10 @@ export interface LoggedColumn {
   readonly typeName?: string | undefined
 }
 
-/** A table as a Relation message describes it: before its first change, and again after each schema change. */
+/**
+ * A table as described by a Relation message, which is sent before the table's first change and after each schema
+ * change.
+ */
 export interface LoggedTable {
   readonly id: number
   readonly path: readonly [string, string]
@@ -28,21 +31,21 @@ export interface LoggedTable {
 /** The key that a table had at the last position. */
 export interface EarlierKey {
   readonly columns: readonly string[]
-  /** The transaction whose change is read now. */
+  /** The transaction that is currently being streamed. */
   readonly transaction: number
-  /** No Relation message has described the table since. */
+  /** Whether this is the table's first Relation message on this connection. */
   readonly isFirst: boolean
 }
 
-/** A table with everything that reading its rows needs. */
+/** A table with all the information needed to decode its rows. */
 export interface ReadableTable extends Table {
-  /** In the order of the columns. */
+  /** The column types, in column order. */
   readonly types: readonly ColumnType[]
-  /** Several rows can have the same key within a transaction, and the WAL has their old values. */
+  /** Whether rows can share a key within a transaction. Set only if the WAL also has their old values. */
   readonly hasDeferrableKey?: boolean
 }
 
-/** Tables that can be published, except system tables. */
+/** The SQL condition for tables that can be published and are not system tables. */
 export const IS_USER_TABLE = "relpersistence = 'p' AND nspname !~ '^pg_' AND nspname <> 'information_schema'"
 
 interface ColumnRow {
@@ -53,7 +56,10 @@ interface ColumnRow {
   readonly default: string | null
 }
 
-/** With the table's OID, `pg_get_expr` would wait behind a migration, which may wait for a snapshot of the connector. Defaults name no columns. */
+/**
+ * Selects a table's columns. `pg_get_expr` is called without the table's OID, which defaults do not need. With the OID
+ * it would wait behind a migration, which may in turn wait for the connector's snapshot.
+ */
 const COLUMNS = `
   SELECT attname AS name, atttypid AS type, attnotnull AS required, attgenerated <> '' AS generated,
     CASE attgenerated WHEN '' THEN pg_get_expr(adbin, 0) END AS default
@@ -61,7 +67,10 @@ const COLUMNS = `
   WHERE attrelid = $1 AND attnum > 0 AND NOT attisdropped
   ORDER BY attnum`
 
-/** Domains resolve to their base types, and arrays have element types. Types such as `int2vector` have elements too, but not the text format of an array. */
+/**
+ * Selects types, with the base type of each domain and the element type of each array. Types such as `int2vector` do
+ * not count as arrays, because their text format differs.
+ */
 const TYPES = `
   WITH RECURSIVE needed AS (
     SELECT oid, typname, typdelim, typinput, typelem, typbasetype, typtypmod FROM pg_type WHERE oid = ANY ($1)
@@ -86,8 +95,8 @@ interface TypeRow {
 }
 
 /**
- * Completes a Relation message from the current catalog: nullability, defaults and the order of the key columns. Columns that have
- * changed since are nullable and have no default.
+ * Completes a Relation message from the current catalog: nullability, defaults and the order of the key columns. A
+ * column that has changed since the message is treated as nullable, without a default.
  */
 export async function readableTable(
   sql: Client,
@@ -143,7 +152,10 @@ function toColumn(name: string, type: PostgresType, own: ColumnType, { now, isKe
   }
 }
 
-/** Whether the Relation message flags the key columns of that time. With REPLICA IDENTITY FULL it flags all columns. */
+/**
+ * Whether the Relation message identifies the key columns. With REPLICA IDENTITY FULL it does not, because it flags all
+ * columns.
+ */
 export function marksKey({ identity, columns }: LoggedTable): boolean {
   return (identity === 'd' || identity === 'i') && columns.some(({ isIdentity }) => isIdentity)
 }
@@ -156,7 +168,7 @@ interface Present {
   readonly isGone: boolean
 }
 
-/** If the Relation message flags the key, only the order of its columns comes from the catalog. */
+/** Determines a table's key columns. If the Relation message identifies them, the catalog supplies only their order. */
 function resolveKey(table: LoggedTable, present: Present, earlier: EarlierKey | undefined): readonly string[] {
   const now = present.key?.columns ?? []
   const names = new Set(table.columns.map(({ name }) => name))
@@ -165,18 +177,21 @@ function resolveKey(table: LoggedTable, present: Present, earlier: EarlierKey | 
     const published = now.filter((name) => names.has(name) || !present.generated.includes(name))
     const isSame = marked.length === published.length && marked.every((name) => published.includes(name))
     if (!isSame) return marked
-    // Without its generated columns, a key would be the same for different rows.
+    // Use no key if its generated columns are not published, because the remaining columns are not unique.
     return published.length === now.length ? now : []
   }
-  // A column of the key may have been renamed since.
+  // Pick a key whose columns all appear in the message, because a key column may have been renamed since.
   const keys = earlier === undefined ? [now] : isValid(earlier, present) ? [earlier.columns] : [now, earlier.columns]
   return keys.find((key) => key.every((name) => names.has(name))) ?? []
 }
 
-/** Whether a change was made before the table got its current key, or lost it. Transaction IDs wrap around at 32 bits. */
+/**
+ * Whether the earlier key still applies, because the change predates the table's current key or the removal of its key.
+ * Transaction IDs are compared with 32-bit wraparound.
+ */
 function isValid({ transaction, isFirst }: EarlierKey, { key, isGone }: Present): boolean {
   if (isGone || key === undefined) return isGone || isFirst
-  // A transaction that changes the key sends a new Relation message afterwards.
+  // If this transaction changed the key, only its first Relation message can predate that change.
   if (key.since === transaction) return isFirst
   return key.since !== null && ((transaction - key.since) | 0) < 0
 }
@@ -186,7 +201,7 @@ function resolveType(
   column: Pick<LoggedColumn, 'typeId' | 'modifier' | 'typeName'>,
 ): { readonly type: PostgresType; readonly modifier: number } {
   const row = types.get(column.typeId)
-  // The type was dropped since.
+  // The type has been dropped since the change was logged.
   if (row === undefined) return { type: { name: column.typeName ?? 'text' }, modifier: -1 }
   if (row.base !== 0) return resolveType(types, { typeId: row.base, modifier: row.modifier })
   if (row.element === 0) {

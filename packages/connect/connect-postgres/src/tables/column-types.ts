@@ -5,7 +5,7 @@ import { GEOMETRY } from './geometry.ts'
 import * as values from './text-values.ts'
 import type { Reader } from './text-values.ts'
 
-/** A type as `pg_type` has it. */
+/** A type from the `pg_type` catalog. */
 export interface PostgresType {
   readonly name: string
   /** The labels of an enum, in order. */
@@ -24,7 +24,10 @@ export interface ColumnType {
   readonly scale?: number
 }
 
-/** Maps column types. `modifier` is the type modifier in parentheses after the type, as in `pg_attribute.atttypmod`; -1 for none. */
+/**
+ * Maps a PostgreSQL type to its schema and reader. `modifier` is the type modifier from `pg_attribute.atttypmod`, or -1
+ * for none.
+ */
 export function columnType(config: PostgresConfig, type: PostgresType, modifier: number): ColumnType {
   if (type.element !== undefined) return arrayType(columnType(config, type.element, modifier), type)
   if (type.labels !== undefined)
@@ -228,7 +231,7 @@ export function unavailableValue({ type, values: element, name, fields = [] }: S
   return type === 'array' && element !== undefined ? unavailableList(element, placeholder) : undefined
 }
 
-/** Arrays of numbers hold the bytes of the placeholder, and arrays of booleans its bits. */
+/** Encodes the "unavailable" placeholder as an array: its bytes for numbers, and its bits for booleans. */
 function unavailableList(element: Schema, placeholder: string): readonly unknown[] | undefined {
   const bytes = [...Buffer.from(placeholder)]
   if (/^(int|float)/.test(element.type)) return bytes

@@ -3,22 +3,28 @@ import { queryWithTimeout } from '../server/connection.ts'
 import { IS_USER_TABLE } from './catalog.ts'
 import { HAS_IDENTITY } from './replica-identity.ts'
 
-/** A table as the catalog has it. */
+/** A table's current state in the catalog. */
 export interface CurrentTable {
   readonly id: number
   readonly path: readonly [string, string]
   readonly isPartitioned: boolean
-  /** Its changes are published under its name. */
+  /** Whether the table's changes are published under its own name. */
   readonly isPublished: boolean
-  /** Applications could update and delete its rows if it were published. */
+  /** Whether the table has a replica identity, so that publishing it would not break updates and deletes. */
   readonly hasIdentity: boolean
-  /** It was recently renamed, moved or attached, so it may have rows that were not streamed under its name. */
+  /**
+   * Whether the table was recently renamed, moved or attached. If so, it may have rows that were not streamed under
+   * this name.
+   */
   readonly isMoved: boolean
-  /** The partitions whose changes are published under its name. */
+  /** The partitions whose changes are published under this table's name. */
   readonly partitions: readonly Partition[]
 }
 
-/** The OID of a partition and the transactions that attached it, such as `16390.812`. A reattached partition is a different one: it may have changed meanwhile. */
+/**
+ * Identifies a partition by its OID and the transactions that attached it, such as `16390.812`. A reattached partition
+ * counts as new, because it may have changed while detached.
+ */
 export type Partition = string
 
 const PARTITIONS = (id: string): string => `WITH RECURSIVE tree (id, attached) AS (
@@ -31,14 +37,24 @@ const PARTITIONS = (id: string): string => `WITH RECURSIVE tree (id, attached) A
 const IS_RECENT = (row: string): string =>
   `age(${row}.xmin) BETWEEN 0 AND (SELECT age(catalog_xmin) FROM pg_replication_slots WHERE slot_name = $1)`
 
-/** Nothing changes the system columns of a table, so their rows show which command created it. */
+/**
+ * Joins the catalog row of a system column. That row never changes, so it identifies the command that created the
+ * table.
+ */
 const CREATION = 'JOIN pg_attribute creation ON creation.attrelid = c.oid AND creation.attnum = -1'
 
-/** `ATTACH PARTITION` changes all columns of a table, and `PARTITION OF` does not. */
+/**
+ * Whether a partition was attached rather than created with `PARTITION OF`. Only `ATTACH PARTITION` rewrites the
+ * catalog rows of all its columns.
+ */
 const WAS_ATTACHED = `NOT EXISTS (SELECT 1 FROM pg_attribute a
   WHERE a.attrelid = c.oid AND a.attnum > 0 AND a.xmin = creation.xmin AND a.cmin = creation.cmin)`
 
-/** A table shares its name and schema with its row type, which other changes leave alone. A GRANT changes the row of a schema, too, so such schemas are ignored. */
+/**
+ * Whether a table was recently renamed, moved or attached. Renames and moves are detected through the table's row type,
+ * which other DDL leaves alone. A schema rename is detected only if the schema has no grants, because GRANT changes the
+ * same catalog row.
+ */
 const IS_MOVED = `coalesce(
   EXISTS (SELECT 1 FROM pg_type t WHERE t.oid = reltype AND NOT t.xmin = creation.xmin AND ${IS_RECENT('t')})
   OR (nspacl IS NULL AND age(n.xmin) < age(creation.xmin) AND ${IS_RECENT('n')})
@@ -70,7 +86,7 @@ export async function tableIds(sql: Client): Promise<ReadonlySet<number>> {
   return new Set(rows.map(({ id }) => id))
 }
 
-/** Whether a table recently got its current name, and that name is `path`. */
+/** Whether a table was recently renamed or moved to `path`. */
 export async function wasMovedTo(
   sql: Client,
   slot: string,
@@ -80,13 +96,13 @@ export async function wasMovedTo(
   return (await sql.query(queryWithTimeout(text, [slot, id, ...path]))).rowCount === 1
 }
 
-/** Those of the given partitions that were standalone tables before, and are not empty. */
+/** Returns the given partitions that were attached from standalone tables and are not empty. */
 export async function nonEmptyPartitions(
   sql: Client,
   partitions: readonly Partition[],
 ): Promise<ReadonlySet<Partition>> {
   if (partitions.length === 0) return new Set()
-  // A partition of a table that is attached as a whole is older than its position in the tree, too.
+  // Check the ancestors too, because attaching a partitioned table also brings the rows of its partitions.
   const text = `SELECT partition FROM unnest($1::text[]) AS partition, CAST(split_part(partition, '.', 1) AS oid) AS leaf
     WHERE pg_relation_size(leaf) > 0 AND EXISTS
     (SELECT 1 ${FROM} WHERE c.oid IN (SELECT relid FROM pg_partition_ancestors(leaf)) AND relispartition AND ${WAS_ATTACHED})`

@@ -1,7 +1,7 @@
 import { isDecimal, unscaledText } from '@millrace/connect'
 import type { ColumnType, PostgresType } from './column-types.ts'
 
-/** A string literal or a number, with nothing but casts. */
+/** Matches a string or number literal, optionally followed by casts. */
 const CONSTANT = /^\(*(?:'((?:[^']|'')*)'|(-?[\d.]+))\)*(?:::(?:[\w. ]|"[^"]*"|\([\d,]+\))+\)*)*$/
 const FUNCTION = /^\(?[\w.]+\(.*\)|^(?:current_(?:timestamp|time|date)|localtime(?:stamp)?)$/is
 
@@ -30,7 +30,10 @@ const COMPUTED: Readonly<Record<string, string>> = {
 
 const MOMENT = /^\d+-\d\d-\d\d|infinity$/
 
-/** How PostgreSQL writes values. Other constants, such as `('now'::text)::date`, are converted for each row. */
+/**
+ * Patterns for values in PostgreSQL's output format. Other literals, such as `('now'::text)::date`, are evaluated for
+ * each row, so they are not constant.
+ */
 const WRITTEN: Readonly<Record<string, RegExp>> = {
   date: MOMENT,
   time: /^\d\d:\d\d:[\d.]+$/,
@@ -39,20 +42,20 @@ const WRITTEN: Readonly<Record<string, RegExp>> = {
   interval: /^P|infinity$/,
 }
 
-/** Parses the default of a column from its expression. Returns undefined if a schema cannot have it. */
+/** Parses a column's default expression. Returns undefined if a schema cannot represent it. */
 export function parseDefault(expression: string, type: PostgresType, { schema, read, scale }: ColumnType): unknown {
   if (schema.type === 'struct' || schema.type === 'array' || schema.type === 'map') return undefined
   if (type.labels === undefined && COMPUTED[type.name] === undefined) return undefined
   const text = literalText(expression, type)
   if (text === undefined) return undefined
-  // A decimal number in a schema is never NaN or infinite.
+  // A Connect decimal cannot be NaN or infinite.
   if (isDecimal(schema) && !/\d/.test(text)) return undefined
   const digits = /^int\d$/.test(type.name) ? 0 : scale
   const bytes = Buffer.from(digits === undefined ? text : roundToScale(text, digits))
   return read(bytes, 0, bytes.length)
 }
 
-/** A decimal number as a column with this scale stores it. Other text, such as `NaN`, stays as it is. */
+/** Rounds a decimal to a column's scale. Other text, such as `NaN`, is returned unchanged. */
 function roundToScale(text: string, scale: number): string {
   const [, sign = '', whole = '', fraction = ''] = /^(-?)(\d*)(?:\.(\d*))?$/.exec(text) ?? []
   if (whole + fraction === '') return text

@@ -7,7 +7,7 @@ export interface ForeignKey {
   /** The OID of the referencing table. */
   readonly child: number
   readonly childPath: readonly [string, string]
-  /** Deleting a referenced row deletes or changes the rows that reference it. */
+  /** Whether deleting a parent row deletes or changes the rows that reference it. */
   readonly cascades: boolean
 }
 
@@ -22,8 +22,8 @@ const FOREIGN_KEYS = `
   WHERE contype = 'f'`
 
 /**
- * The foreign keys of the database. In a copy that has them too, the truncate event of a table also removes rows of
- * the tables that reference it, so those rows have to follow the event.
+ * The foreign keys of the database. If a downstream copy has them too, truncating a table there also removes the
+ * referencing rows, so those rows must be sent again.
  */
 export class ForeignKeys {
   private readonly byChild: ReadonlyMap<number, readonly ForeignKey[]>
@@ -38,7 +38,10 @@ export class ForeignKeys {
     return new ForeignKeys((await sql.query<ForeignKey>(queryWithTimeout(FOREIGN_KEYS))).rows)
   }
 
-  /** Sorts tables after those that they reference. A table has more ancestors than its parents, except in a cycle. */
+  /**
+   * Sorts parent tables before their children. Sorting by ancestor count works because, outside of cycles, a table has
+   * more ancestors than any of its parents.
+   */
   parentsFirst<One>(tables: readonly One[], idOf: (table: One) => number): One[] {
     const count = (table: One, follows: KeyFilter): number => this.withAncestors(idOf(table), follows).size
     return tables
@@ -47,7 +50,10 @@ export class ForeignKeys {
       .map(({ table }) => table)
   }
 
-  /** Returns the tables that a delete cascades to, except those in a cycle with it, which would be read forever. */
+  /**
+   * Returns the tables that a delete from this table cascades to. Tables in a cycle with it are excluded, because they
+   * would be reread endlessly.
+   */
   dependents(id: number): readonly ForeignKey['childPath'][] {
     const cascading = this.keys.filter(isCascading)
     const ancestors = this.withAncestors(id, isCascading)

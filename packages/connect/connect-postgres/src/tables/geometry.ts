@@ -29,7 +29,7 @@ interface GeometryType {
 
 type Point = readonly [number, number]
 
-/** PostgreSQL's geometric types, with the structs of Debezium. Shapes are in the well-known binary format of the Open Geospatial Consortium. */
+/** Maps PostgreSQL's geometric types to Debezium's structs. Shapes are encoded as well-known binary (WKB). */
 export const GEOMETRY: Readonly<Record<string, GeometryType>> = {
   point: { schema: POINT, read: (text) => point(parsePoints(text)[0] as Point) },
   line: {
@@ -89,7 +89,7 @@ function lineString(points: readonly Point[]): Buffer {
   return toWkb(2, uint32(points.length), coordinates(points))
 }
 
-/** A polygon with one ring, which ends where it begins. */
+/** Encodes a polygon as WKB, with a single closed ring. */
 function polygon(points: readonly Point[]): Buffer {
   const [first, last] = [points[0] as Point, points.at(-1) as Point]
   const isClosed = first[0] === last[0] && first[1] === last[1]

@@ -9,7 +9,7 @@ const IDENTITIES: Readonly<Record<string, string>> = { DEFAULT: 'd', FULL: 'f', 
 
 interface IdentityRule {
   readonly fits: Pattern
-  /** Such as `FULL`, or `INDEX orders_code`. */
+  /** The replica identity, such as `FULL` or `INDEX orders_code`. */
   readonly identity: string
 }
 
@@ -24,7 +24,7 @@ export function identityRules(list: readonly string[]): readonly IdentityRule[] 
   })
 }
 
-/** Sets the replica identity of the tables that `replica.identity.autoset.values` names, where it differs. */
+/** Applies `replica.identity.autoset.values` to the tables whose replica identity differs. */
 export async function setIdentities(
   sql: Client,
   config: PostgresConfig,

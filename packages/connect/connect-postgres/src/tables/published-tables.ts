@@ -6,13 +6,13 @@ export interface PublishedTable {
   readonly id: number
   readonly path: readonly [string, string]
   readonly isPartitioned: boolean
-  /** The numbers of the published columns, which stay when they are renamed; null for all. */
+  /** The attribute numbers of the published columns, which survive renames. Null if all columns are published. */
   readonly columns: readonly number[] | null
   /** The row filter: only rows for which it is true are published. */
   readonly condition: string | null
 }
 
-/** The tables of the publications, by name: all of them, or the one with an OID. */
+/** Returns the tables of the publications, sorted by name, or only the table with the given OID. */
 export async function publishedTables(
   sql: Client,
   { names }: { readonly names: readonly string[] },
@@ -54,7 +54,10 @@ interface ColumnRow {
   readonly generated: boolean
 }
 
-/** Since version 18, PostgreSQL can publish generated columns. It lists them with the columns that are published. */
+/**
+ * Selects a table's columns. Since version 18, PostgreSQL can publish generated columns, and lists them among the
+ * published ones.
+ */
 const COLUMNS = `
   SELECT attname AS name, attnum AS number, atttypid AS type, atttypmod AS modifier, relreplident AS identity, attgenerated <> '' AS generated,
     coalesce(attnum = ANY ((indkey::smallint[])[:indnkeyatts - 1]), false) AS marked
@@ -85,8 +88,8 @@ export function fromClause(table: Pick<PublishedTable, 'path' | 'isPartitioned'>
 const OTHER_TABLE = 'another table has the name'
 
 /**
- * The WHERE clause that reads the published rows. No lock keeps a schema from being renamed, so the statement itself fails during planning if it resolves to
- * another table.
+ * Returns the WHERE clause for the published rows. It also makes the query fail during planning if the name resolves to
+ * another table, because no lock prevents a schema rename.
  */
 export function whereClause(table: PublishedTable): string {
   const isSame = `${escapeLiteral(qualifiedName(table))}::regclass::oid = ${table.id}::oid`
@@ -94,18 +97,21 @@ export function whereClause(table: PublishedTable): string {
   return table.condition === null ? guard : `${guard} AND (${table.condition})`
 }
 
-/** Whether a statement with {@link whereClause} has named another table. */
+/** Whether a query with {@link whereClause} failed because its name resolved to another table. */
 export function isOfOtherTable(error: unknown): boolean {
   return error instanceof DatabaseError && error.message.includes(OTHER_TABLE)
 }
 
-/** Whether a table currently has its name, regardless of the connection's snapshot. */
+/** Whether the table's name still refers to it now, regardless of the connection's snapshot. */
 export async function hasName(sql: Client, table: Pick<PublishedTable, 'id' | 'path'>): Promise<boolean> {
   const { rows } = await sql.query<{ id: number | null }>('SELECT to_regclass($1)::oid AS id', [qualifiedName(table)])
   return rows[0]?.id === table.id
 }
 
-/** A query for the leaf partitions of a table. Unlike `pg_partition_tree` it waits for no lock, and sees what the snapshot has. */
+/**
+ * Selects the leaf partitions of a table. Unlike `pg_partition_tree`, it waits for no lock and respects the
+ * transaction's snapshot.
+ */
 export function leafPartitionsSql(id: string): string {
   return `WITH RECURSIVE tree (id) AS (
       SELECT inhrelid FROM pg_inherits WHERE inhparent = ${id} UNION SELECT inhrelid FROM pg_inherits JOIN tree ON inhparent = id)

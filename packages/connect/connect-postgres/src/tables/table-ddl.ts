@@ -6,7 +6,7 @@ import { qualifiedName, type PublishedTable } from './published-tables.ts'
 /** A table and the name that it had when the catalog was read. */
 export type TableRef = Pick<PublishedTable, 'id' | 'path'>
 
-/** A table has lost its name since the catalog was read. The next attempt reads the catalog again. */
+/** Thrown if a table was renamed or dropped after the catalog was read. The next attempt rereads the catalog. */
 export class StaleTableName extends LostConnection {
   constructor(detail: string, options?: ErrorOptions) {
     super(`A table was renamed or dropped while the connector was preparing it: ${detail}.`, options)
@@ -14,8 +14,10 @@ export class StaleTableName extends LostConnection {
 }
 
 /**
- * Runs DDL that names `tables`, in the caller's transaction, which must not commit if this rejects. DDL accepts no OIDs, and no lock keeps a schema from
- * being renamed, so the names are checked afterwards. Rejects with {@link StaleTableName} if one of them meant another table, or none.
+ * Runs DDL on `tables` in the caller's transaction, which must not commit if this rejects.
+ *
+ * DDL cannot use OIDs, and no lock prevents a schema rename, so the names are verified afterwards. Rejects with
+ * {@link StaleTableName} if a name referred to another table, or to none.
  */
 export async function runTableDdl(
   sql: Client,
@@ -27,7 +29,7 @@ export async function runTableDdl(
     await sql.query(statement)
   } catch (error) {
     if (!(error instanceof DatabaseError)) throw error
-    // The table may have its name back already.
+    // Do not rely on `checkNames` here, because the table may already have been renamed back.
     if (isMissing(error)) throw new StaleTableName(error.message, { cause: error })
     await sql.query(queryWithTimeout('ROLLBACK TO SAVEPOINT table_ddl'))
     await checkNames(sql, tables)

@@ -29,7 +29,7 @@ export function hasTruncations(config: PostgresConfig): boolean {
   return !config['skipped.operations'].includes('t')
 }
 
-/** The include and exclude lists, by what their regular expressions match. */
+/** The include and exclude settings, grouped by the kind of name that they match. */
 const LISTS = {
   schema: ['schema.include.list', 'schema.exclude.list'],
   table: ['table.include.list', 'table.exclude.list'],

@@ -2,15 +2,18 @@ import type { Client } from 'pg'
 import { parseLsn } from '../replication/position.ts'
 import { IDENTITY_INDEX } from './replica-identity.ts'
 
-/** The key of a table as the catalog has it. */
+/** A table's current key in the catalog. */
 export interface CatalogKey {
   readonly columns: readonly string[]
-  /** The transaction that created it; null if that was long ago. */
+  /** The transaction that created the key, or null if that was long ago. */
   readonly since: number | null
   readonly isDeferrable: boolean
 }
 
-/** The primary key, else the index of the replica identity, else another unique index on NOT NULL columns. */
+/**
+ * Selects each table's key. In order of preference: the primary key, the replica identity index, or another unique
+ * index on NOT NULL columns.
+ */
 const KEYS = `
   SELECT DISTINCT ON (indrelid) indrelid AS id, columns, since, "isDeferrable" FROM (
     SELECT indrelid, indexrelid, indisprimary, indisreplident, array_agg(attname::text ORDER BY place) AS columns,
@@ -31,11 +34,11 @@ export async function readKeys(sql: Client, tables: readonly number[]): Promise<
 type Keys = Readonly<Record<string, readonly string[]>>
 
 /**
- * The keys of tables whose changes do not identify the key columns, such as those with `REPLICA IDENTITY FULL`. The catalog has only the current key, and
- * nothing about a dropped table, so offsets record what was true at their position.
+ * Remembers the key columns of tables whose Relation messages do not identify them, as with `REPLICA IDENTITY FULL`.
+ * They are stored in offsets, because the catalog has only the current key, and none for a dropped table.
  */
 export class StoredKeys {
-  /** The offset field; null for none. */
+  /** The serialized keys for the offset, or null if there are none. */
   text: string | null
   private readonly keys: Map<number, readonly string[]>
   /** Tables that were dropped before this LSN. */
@@ -69,7 +72,7 @@ export class StoredKeys {
     if (ids.length > 0) this.write()
   }
 
-  /** Finds the tables that were dropped. Their keys are needed until their last changes were read. */
+  /** Finds the tables that were dropped. Their keys are kept until their last changes have been streamed. */
   async findGone(sql: Client): Promise<void> {
     const { rows } = await sql.query<{ ids: readonly string[] | null; lsn: string }>(
       `SELECT (SELECT array_agg(id::text) FROM unnest($1::oid[]) AS id WHERE NOT EXISTS (SELECT 1 FROM pg_class WHERE oid = id)) AS ids,
@@ -80,7 +83,7 @@ export class StoredKeys {
     this.gone = row?.ids ? { ids: row.ids.map(Number), lsn: parseLsn(row.lsn) } : null
   }
 
-  /** Everything that was committed before an LSN was read. */
+  /** Called when streaming reaches an LSN. Forgets the keys of tables that were dropped before it. */
   advanceTo(lsn: number): void {
     if (this.gone === null || lsn <= this.gone.lsn) return
     for (const id of this.gone.ids) this.keys.delete(id)

@@ -28,7 +28,7 @@ export class TableWarnings {
     return parts.map((part) => (part === false ? '' : `; warning: ${part}`)).join('')
   }
 
-  /** A table was replaced, and its topic gets no truncate event. */
+  /** Warns that a table was replaced, but its topic gets no truncate event. */
   replaced(table: string): void {
     this.former = this.stay(this.former, table, 'a table was replaced, and rows of the former table stay in the topic')
   }
@@ -37,7 +37,7 @@ export class TableWarnings {
     this.former = this.stay(this.former, table, 'a partition was detached or dropped, and its rows stay in the topic')
   }
 
-  /** A table is read again after a gap whose deletes were not streamed, and its topic gets no truncate event. */
+  /** Warns that a table's deletes were missed, and no truncate event precedes its reread rows. */
   missedDeletions(table: string): void {
     this.deleted = this.stay(
       this.deleted,
@@ -46,7 +46,7 @@ export class TableWarnings {
     )
   }
 
-  /** All names whose new tables are not published now. */
+  /** Sets the list of replacement tables that are not published, and warns about new entries. */
   unpublished(tables: readonly string[]): void {
     const known = new Set(this.missing)
     for (const table of tables.filter((one) => !known.has(one)))

@@ -1,4 +1,7 @@
-/** What PostgreSQL sends as text: `bytes` from `start` to `end`, with the settings from `connection.ts`. */
+/**
+ * Parses a value in PostgreSQL's text format from `bytes[start..end)`. It assumes the session settings in
+ * `connection.ts`.
+ */
 export type Reader = (bytes: Buffer, start: number, end: number) => unknown
 
 const ZERO = 0x30
@@ -30,12 +33,12 @@ export function readBoolean(bytes: Buffer, start: number): boolean {
   return bytes[start] === 0x74
 }
 
-/** Without the `\x` at the start. */
+/** Decodes hex bytes, skipping the leading `\x`. */
 export function readHex(bytes: Buffer, start: number, end: number): Buffer {
   return Buffer.from(bytes.toString('latin1', start + 2, end), 'hex')
 }
 
-/** The bits as Java's `BitSet` writes them: the last one first, eight in a byte, without trailing zeros. */
+/** Encodes a bit string as Java's `BitSet` does: last bit first, eight bits per byte, without trailing zeros. */
 export function readBits(bytes: Buffer, start: number, end: number): Uint8Array {
   const bits = Buffer.alloc(Math.ceil((end - start) / 8))
   let used = 0
@@ -47,7 +50,7 @@ export function readBits(bytes: Buffer, start: number, end: number): Uint8Array 
   return bits.subarray(0, used)
 }
 
-/** An amount such as `-$1,234.56`, without the currency symbol and separators. */
+/** Strips the currency symbol and separators from an amount such as `-$1,234.56`. */
 export function readMoney(bytes: Buffer, start: number, end: number): string {
   return bytes.toString('latin1', start, end).replaceAll(/[^\d.-]/g, '')
 }
@@ -55,9 +58,9 @@ export function readMoney(bytes: Buffer, start: number, end: number): string {
 const DATE_TIME = /^(\d+)-(\d\d)-(\d\d)(?: (\d\d):(\d\d):(\d\d)(?:\.(\d+))?)?(?:\+00)?( BC)?$/
 
 interface DateTime {
-  /** Since the epoch. */
+  /** Days since the epoch. */
   readonly days: number
-  /** Since midnight. */
+  /** Microseconds since midnight. */
   readonly micros: number
 }
 
@@ -99,13 +102,13 @@ export function readTime(bytes: Buffer, start: number, end: number): number {
 /** An ISO 8601 timestamp in UTC, with the column's precision. */
 export function zonedTimestamp(text: string, digits: number): string {
   if (text.endsWith('infinity')) return text
-  // Nearly all timestamps have a four-digit year. They are sliced at fixed offsets.
+  // Fast path: with a four-digit year, the parts are at fixed offsets.
   if (text[4] === '-' && text.endsWith('+00')) return `${text.slice(0, 10)}T${clock(text, 11, digits)}Z`
   const [date = '', time = ''] = text.split(' ')
   return `${isoYear(date, text.endsWith('BC'))}T${clock(time, 0, digits)}Z`
 }
 
-/** The time at an offset in a text that continues with its time zone, `+00`. */
+/** Extracts the time of day that starts at `from` and ends before the time zone, `+00`. */
 function clock(text: string, from: number, digits: number): string {
   const end = text.indexOf('+', from)
   if (digits === 0) return text.slice(from, end)
@@ -124,7 +127,7 @@ function isoYear(date: string, isBeforeChrist: boolean): string {
 
 const ZONED_TIME = /^(\d\d):(\d\d):(\d\d)(\.\d+)?([+-])(\d\d)(?::(\d\d))?(?::(\d\d))?$/
 
-/** A time of day in UTC. */
+/** Converts a time with a time zone to UTC. */
 export function zonedTime(text: string): string {
   const [, hour, minute, second, fraction = '', sign, zoneHour, zoneMinute = 0, zoneSecond = 0] =
     ZONED_TIME.exec(text) ?? []
@@ -140,7 +143,10 @@ const INTERVAL = /^P(?:(-?\d+)Y)?(?:(-?\d+)M)?(?:(-?\d+)D)?(?:T(?:(-?\d+)H)?(?:(
 const MONTH_DAYS = 365.25 / 12
 const LONG = 2n ** 63n
 
-/** An interval in microseconds, with months of average length, clamped to 64 bits. The limits also represent infinity, which PostgreSQL has since version 17. */
+/**
+ * Converts an interval to microseconds, using the average month length and clamping to 64 bits. Infinite intervals
+ * (PostgreSQL 17 and later) map to the limits.
+ */
 export function intervalMicros(text: string): number | bigint {
   if (text.endsWith('infinity')) return text.startsWith('-') ? -LONG : LONG - 1n
   const [years, months, days, hours, minutes, seconds] = parseInterval(text).map(Number) as [
@@ -158,7 +164,7 @@ export function intervalMicros(text: string): number | bigint {
   return exact >= LONG ? LONG - 1n : exact < -LONG ? -LONG : exact
 }
 
-/** An interval with all its parts, as Debezium writes it, or infinity. */
+/** Formats an interval with all its parts, as Debezium does. Infinity is returned unchanged. */
 export function intervalText(text: string): string {
   if (text.endsWith('infinity')) return text
   const [years, months, days, hours, minutes, seconds] = parseInterval(text)

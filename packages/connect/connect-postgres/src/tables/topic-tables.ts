@@ -5,15 +5,15 @@ type Path = readonly [string, string]
 export type NamedTable = Pick<CurrentTable, 'id' | 'path' | 'partitions'>
 
 /**
- * What the topic of a name has:
+ * The state of the topic for one table name:
  *
  * | entry | meaning |
  * |---|---|
- * | `[id, ...partitions]` | it follows this table |
- * | `[-id]` | it has rows of this table, which it no longer follows |
- * | `[0]` | it lacks rows, and has none that are wrong |
+ * | `[id, ...partitions]` | the topic follows the table with this OID |
+ * | `[-id]` | the topic has rows of this table, but no longer follows it |
+ * | `[0]` | the topic lacks rows, but has no wrong ones |
  *
- * Offsets write a suspect topic as `[0, id, ...partitions]`, which earlier releases take for `[0]`.
+ * A topic with suspect keys is stored as `[0, id, ...partitions]`, which earlier releases read as `[0]`.
  */
 type Entry = readonly [number, ...Partition[]]
 
@@ -21,22 +21,30 @@ type SuspectKeys = 'listed' | 'all'
 
 /** The maximum number of tracked names that no longer have a table. */
 const MAX_GONE = 1_000
-/** Longer texts are compressed, because every offset commit writes them. */
+/** The serialized state is compressed above this length, because every offset commit writes it. */
 const MAX_PLAIN = 2_000
 
 /**
- * Which table the topic of each name follows. A table can be replaced without a trace in the stream, so offsets record what was true at their position, and the stream and
- * the catalog are compared with it. The rows of a table are read if the topic of its name does not follow it.
+ * Tracks which table (by OID) each topic follows, meaning that the topic has the table's rows and receives its changes.
+ *
+ * A table can be replaced without a trace in the stream. So this mapping is stored in offsets, and compared with the
+ * stream and the catalog. A table is reread if its topic does not follow it.
  */
 export class TopicTables {
   private readonly entries: Map<string, Entry>
-  /** The last name under which each table was followed. */
+  /** The last known name of each followed table, by OID. */
   private readonly names = new Map<number, string>()
-  /** These topics may lack rows. Offsets do not list the keys, so all keys are suspect after a restart. */
+  /**
+   * The topics that may lack the rows of certain keys. Offsets do not list those keys, so after a restart all keys are
+   * suspect.
+   */
   private readonly suspects = new Map<string, SuspectKeys>()
   private written: string | null
 
-  /** Offsets of Debezium and of earlier versions have no text. Their tables are accepted as they are found. */
+  /**
+   * `text` is null for offsets from Debezium and earlier releases. The current tables are then assumed to match their
+   * topics.
+   */
   constructor(text: string | null) {
     this.written = text
     const json = text === null || text.startsWith('{') ? text : inflateSync(Buffer.from(text, 'base64')).toString()
@@ -50,7 +58,7 @@ export class TopicTables {
       if (!this.names.has(Math.abs(id)) || id > 0) this.names.set(Math.abs(id), name)
   }
 
-  /** The offset field. */
+  /** The serialized state, for storing in an offset. */
   get text(): string {
     if (this.written !== null) return this.written
     const entries = Array.from(this.entries, ([name, entry]) => [name, this.isSuspect(name) ? [0, ...entry] : entry])
@@ -62,12 +70,12 @@ export class TopicTables {
     return this.entries.has(name)
   }
 
-  /** Whether the topic of a name waits for the rows of a table. */
+  /** Whether a table's topic is still waiting for its rows. */
   needsSnapshot(name: string): boolean {
     return (this.entries.get(name)?.[0] ?? 1) <= 0
   }
 
-  /** Whether the topic of a name follows its table, but may lack the rows of certain keys. */
+  /** Whether a table's topic receives its changes, but may lack the rows of certain keys. */
   isSuspect(name: string): boolean {
     return this.suspects.has(name) && !this.needsSnapshot(name)
   }
@@ -85,30 +93,30 @@ export class TopicTables {
     if (this.suspects.delete(name)) this.written = null
   }
 
-  /** Whether the topic of a name may have rows that its table does not have. */
+  /** Whether a table's topic may have rows that are not in the table. */
   hasFormerRows(name: string): boolean {
     return (this.entries.get(name)?.[0] ?? 0) < 0
   }
 
-  /** Whether the topic of a name has rows of another table than this one. */
+  /** Whether the topic for `name` has rows of a table other than `id`. */
   hasOther(name: string, id: number): boolean {
     const known = Math.abs(this.entries.get(name)?.[0] ?? 0)
     return known !== 0 && known !== id
   }
 
-  /** The rows of a table are being read. Until the last one, the topic follows no table. */
+  /** Marks a topic as incomplete while its table's rows are being read. */
   expectRows(name: string): void {
     if (!this.needsSnapshot(name)) this.set(name, [0])
   }
 
-  /** The topic has all rows of a table. */
+  /** Records that a topic now has all rows of its table. */
   follow({ id, path, partitions }: NamedTable): void {
     const name = tableKey(path)
     this.leave(id, name)
     this.set(name, [id, ...partitions])
   }
 
-  /** The stream has a change of a table under a name; null for a name that is not captured. */
+  /** Called for each streamed change, with the table's name at that time. `name` is null if it is not captured. */
   observeChange(id: number, name: string | null, { isMoved }: Pick<CurrentTable, 'isMoved'>): void {
     const known = name === null ? undefined : this.entries.get(name)?.[0]
     if (known === id) return
@@ -118,7 +126,10 @@ export class TopicTables {
     else this.release(name)
   }
 
-  /** A table has a name now. Returns whether it had another one, whose topic misses its changes from here on. */
+  /**
+   * Notes a table's current name. Returns true if it was renamed, in which case its old topic no longer gets its
+   * changes.
+   */
   leave(id: number, name: string | null): boolean {
     const before = this.names.get(id)
     if (before === undefined || before === name) return false
@@ -126,7 +137,7 @@ export class TopicTables {
     return true
   }
 
-  /** The partitions that the topics do not know yet. */
+  /** Returns the table partitions that are not tracked yet. */
   newPartitions(tables: readonly CurrentTable[]): readonly Partition[] {
     return tables.flatMap(({ id, path, partitions }) => {
       const entry = partitions.length === 0 ? undefined : this.entries.get(tableKey(path))
@@ -136,7 +147,10 @@ export class TopicTables {
     })
   }
 
-  /** Applies the captured tables of the catalog. Returns the names of those that have lost partitions, and are not read again for it. */
+  /**
+   * Updates the mapping from the captured tables in the catalog. Returns the tables that have lost partitions but will
+   * not be reread.
+   */
   compare(tables: readonly CurrentTable[], options: PartitionOptions): readonly string[] {
     const present = new Map(tables.map((table) => [tableKey(table.path), table]))
     for (const [name, [id]] of new Map(this.entries))
@@ -164,7 +178,10 @@ export class TopicTables {
     else if (table.isPublished) this.follow(table)
   }
 
-  /** The stream has no events for rows that are attached or detached with a partition. Returns whether some stay in the topic. */
+  /**
+   * Handles attached and detached partitions, whose rows produce no events in the stream. Returns whether detached rows
+   * remain in the topic.
+   */
   private comparePartitions(table: CurrentTable, [id, ...known]: Entry, options: PartitionOptions): boolean {
     const name = tableKey(table.path)
     const present = new Set(table.partitions)
@@ -175,7 +192,7 @@ export class TopicTables {
     return isShrunk && !options.hasTruncations
   }
 
-  /** The topic of a name no longer follows its table. */
+  /** Records that a topic no longer matches its table. */
   release(name: string): void {
     const id = this.entries.get(name)?.[0] ?? 0
     if (id > 0) this.set(name, [-id])
@@ -196,9 +213,9 @@ export class TopicTables {
 }
 
 export interface PartitionOptions {
-  /** New partitions that have brought rows. */
+  /** The new partitions that were attached with existing rows. */
   readonly filled: ReadonlySet<Partition>
-  /** Only a truncate event can remove a partition's rows from a topic. */
+  /** Whether truncate events are enabled. They are the only way to remove a partition's rows from a topic. */
   readonly hasTruncations: boolean
 }
 

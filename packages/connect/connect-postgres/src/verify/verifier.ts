@@ -14,7 +14,10 @@ import { tableFilter } from '../tables/table-filter.ts'
 import { publishedTables } from '../tables/published-tables.ts'
 import { tableKey, TopicTables } from '../tables/topic-tables.ts'
 
-/** Transactions that wrote to one of the tables, and may have their commit in the WAL although it is not visible yet. They hold their locks until it is. */
+/**
+ * Selects the transactions that hold write locks on the tables. Their commits may be in the WAL already, because locks
+ * are released only once a commit is visible.
+ */
 const WRITERS = `
   SELECT DISTINCT virtualtransaction AS id, pid FROM pg_locks JOIN pg_stat_activity USING (pid)
   WHERE mode IN ('RowExclusiveLock', 'AccessExclusiveLock') AND granted AND datname = current_database()
@@ -92,7 +95,10 @@ export class PostgresVerifier implements SourceVerifier {
     return closeClient(this.sql)
   }
 
-  /** A table that is new, or has replaced another one. The stream does not show it. */
+  /**
+   * Returns a new or replaced table whose rows are not in its topic yet, or null. The stream does not reveal such
+   * tables.
+   */
   private async unreadTable(topics: TopicTables): Promise<string | null> {
     const publications = await this.publications()
     const misplaced = (await publications.own?.misplaced(this.sql))?.find(({ wanted }) => wanted !== null)

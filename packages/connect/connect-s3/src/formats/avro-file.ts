@@ -25,14 +25,14 @@ export const AVRO_CODECS = ['null', 'deflate', 'snappy'] as const
 const LONG = avsc.Type.forSchema('long')
 const HEADER = avsc.Type.forSchema({ type: 'map', values: 'bytes' })
 
-/** What is written for each schema. */
+/** The Avro representation of a Connect schema. */
 interface Layout {
   readonly avro: AvroSchema
   readonly type: Type
   readonly convert: (value: unknown) => unknown
 }
 
-/** Avro's object container files. The schema is in the file. */
+/** The format for Avro object container files, which embed their schema. */
 export function avroFormat(
   codec: (typeof AVRO_CODECS)[number],
   nullOptions: NullOptions,
@@ -82,7 +82,7 @@ class AvroEncoder implements Encoder {
     const avro = this.layout.convert(value)
     let end = this.layout.type.encode(avro, this.block, this.heldBytes)
     if (end < 0) {
-      // The result says how many bytes were missing.
+      // The buffer was too small. A negative result is the number of missing bytes.
       const larger = Buffer.allocUnsafeSlow(2 * (this.block.length - end))
       this.block.copy(larger, 0, 0, this.heldBytes)
       this.block = larger

@@ -2,7 +2,7 @@ import type { Data, Schema } from '@millrace/connect'
 
 const OPTIONAL_BYTES: Schema = Object.freeze({ type: 'bytes', optional: true })
 
-/** A null key or value. A file needs a schema even if the converter gives none for a null. */
+/** Represents a null key or value. If the format needs a schema and the converter gave none, it uses optional bytes. */
 export function storedNull({ hasSchema }: Format, schema: Schema | null): Data {
   return { schema: schema ?? (hasSchema ? OPTIONAL_BYTES : null), value: null }
 }
@@ -15,13 +15,16 @@ export interface Encoder {
   readonly blockBytes: number
   /** Whether the file can store the offsets of its records. Default: no. */
   readonly storesOffsets?: boolean
-  /** Throws if the record does not fit. The returned function adds it, and must be called before the next record is prepared. */
+  /**
+   * Validates a record, and returns a function that adds it. Throws if the record does not fit. Call the function
+   * before preparing the next record.
+   */
   prepare(data: Data): () => void
-  /** The bytes of what was added since the last call. */
+  /** Encodes the records that were added since the last call. */
   encode(): readonly Uint8Array[]
-  /** The first bytes of the file. Called when they are to be sent, with the offsets of the records so far. */
+  /** Returns the file header. Called just before it is uploaded, with the offsets of the records so far. */
   head?(offsets: string | null): readonly Uint8Array[]
-  /** The last bytes of the file, with the offsets of all records. */
+  /** Returns the last bytes of the file. `offsets` covers all its records. */
   end(offsets: string | null): readonly Uint8Array[]
 }
 
@@ -29,12 +32,12 @@ export interface Encoder {
 export interface Format {
   /** The file extension, such as `.json.gz`. */
   readonly extension: string
-  /** Whether a file has one schema, by which all of its records are written. */
+  /** Whether all records in a file must share one schema. */
   readonly hasSchema: boolean
   /** Whether each record must be a struct, as a row of a table. Default: no. */
   readonly needsStructs?: boolean
   /** Whether a whole record can be null, in a file of any schema. Default: no. */
   readonly storesNull?: boolean
-  /** A new file. Its records all have this schema; null for records without one. */
+  /** Creates the encoder for a new file whose records all have this schema. Pass null for schemaless records. */
   encoder(schema: Schema | null): Encoder
 }

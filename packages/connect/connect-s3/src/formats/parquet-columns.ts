@@ -10,13 +10,13 @@ import {
 } from '@millrace/connect'
 import type { ConvertedType, FieldRepetitionType, ParquetType, SchemaElement } from 'hyparquet'
 
-/** Turns a value of a connector into the one for the library that writes Parquet. Throws if it does not fit the schema. */
+/** Converts a Connect value for the Parquet writer library. Throws if it does not fit the schema. */
 export type ToParquet = (value: unknown) => unknown
 
-/** Most Parquet readers do not support more digits. */
+/** The default decimal precision, which is the highest that most Parquet readers support. */
 const DEFAULT_PRECISION = 38
 
-/** The elements of Parquet's schema for a field, the field itself first. */
+/** Returns the Parquet schema elements for a field, followed by those of its children. */
 export function toSchemaElements(name: string, schema: Schema): readonly SchemaElement[] {
   const repetition_type: FieldRepetitionType = schema.optional === true ? 'OPTIONAL' : 'REQUIRED'
   const own = { name, repetition_type }
@@ -83,7 +83,7 @@ function toLeafElement(schema: Schema): Partial<SchemaElement> {
   return { ...LEAVES[type], ...LOGICAL[name] }
 }
 
-/** Parquet has no negative scale. Numbers that end with zeros are written with them. */
+/** Returns a decimal's scale. Parquet has no negative scales, so such decimals are written with scale 0. */
 function decimalScale({ parameters }: Schema): number {
   return Math.max(Number(parameters?.['scale'] ?? 0), 0)
 }
@@ -145,7 +145,7 @@ function structConverter({ fields = [] }: Schema, nullOptions: NullOptions): ToP
   }
 }
 
-/** The library takes decimals as unscaled integers. */
+/** Converts decimals to unscaled integers, as the Parquet library expects. */
 function decimalConverter(schema: Schema): ToParquet {
   const [scale, precision] = [decimalScale(schema), decimalPrecision(schema)]
   const limit = 10n ** BigInt(precision)

@@ -7,7 +7,7 @@ import { OFFSETS } from '../object-names.ts'
 import type { Encoder, Format } from './format.ts'
 import { toSchemaElements, type ToParquet, toParquet } from './parquet-columns.ts'
 
-/** Rows are written in groups, column by column. Larger groups are quicker to read and need more memory. */
+/** The size of a row group. Larger groups are faster to read, but need more memory. */
 const GROUP_BYTES = 16 << 20
 
 const CODECS = {
@@ -30,7 +30,7 @@ interface Layout {
   readonly elements: readonly SchemaElement[]
   readonly columns: readonly string[]
   readonly row: ToParquet
-  /** It lets readers that know Avro, and the source of this package, recover the full schema. */
+  /** The Avro schema to store in the file, from which Avro-aware readers and the S3 source recover the full schema. */
   readonly avro: string
 }
 
@@ -110,7 +110,7 @@ class ParquetEncoder implements Encoder {
     return [...last, ...this.takeOutput()]
   }
 
-  /** What was written. The writer reuses its buffer, and knows its position in the file. */
+  /** Returns a copy of the bytes written so far. The writer then reuses its buffer, but keeps its file position. */
   private takeOutput(): readonly Uint8Array[] {
     const bytes = this.bytes.getBytes().slice()
     this.bytes.index = 0

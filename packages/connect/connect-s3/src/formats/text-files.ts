@@ -3,15 +3,15 @@ import { type Data, encodeValue, type ValueOptions } from '@millrace/connect'
 import type { Encoder, Format } from './format.ts'
 
 export interface TextOptions {
-  /** 1 to 9, or -1 for the default level. Null: the files are not compressed. */
+  /** The gzip level: 1 to 9, -1 for the default, or null for no compression. */
   readonly gzipLevel: number | null
 }
 
 const PLAIN_BLOCK_BYTES = 64 << 10
-/** Each block is compressed on its own, and larger ones compress better. */
+/** The size of a gzip block. Blocks are compressed separately, and larger blocks compress better. */
 const GZIP_BLOCK_BYTES = 1 << 20
 
-/** A line of JSON for each record. */
+/** The format that writes one line of JSON per record. */
 export function jsonFormat(options: TextOptions & Partial<ValueOptions>): Format {
   const { numericDecimals = false, nullIsDefault = false } = options
   const rules: ValueOptions = { numericDecimals, nullIsDefault }
@@ -21,7 +21,7 @@ export function jsonFormat(options: TextOptions & Partial<ValueOptions>): Format
   return { extension, hasSchema: false, storesNull: true, encoder: () => new JsonEncoder(text, options) }
 }
 
-/** The bytes of each record, with a separator after it. */
+/** The format that writes each record's raw bytes, followed by a separator. */
 export function bytesFormat(options: TextOptions & { readonly extension: string; readonly separator: string }): Format {
   const separator = Buffer.from(options.separator)
   const extension = options.extension.replace(/^\.?/, '.') + gzipExtension(options)
@@ -32,7 +32,7 @@ function gzipExtension({ gzipLevel }: TextOptions): string {
   return gzipLevel === null ? '' : '.gz'
 }
 
-/** Files of several compressed blocks are valid for gzip, as if they had been joined by `cat`. */
+/** Compresses one block. Concatenated gzip blocks form a valid gzip file. */
 function compress(block: Buffer, { gzipLevel }: TextOptions): Buffer {
   return gzipLevel === null ? block : gzipSync(block, { level: gzipLevel })
 }

@@ -4,14 +4,13 @@ import { isRetriable, isUnauthenticated, isUnsupported, describeError, type S3Er
 import { topicIdMark, parseObjectName, namePrefix, TOPIC_ID } from '../object-names.ts'
 import type { SinkConfig } from './sink-config.ts'
 
-/** The objects of a topic, which may have the directory of an earlier one with its name. */
+/** Identifies a topic's objects, which may share a directory with those of an earlier topic of the same name. */
 export interface Archive {
   readonly topicId: string
   /** See `ObjectName`. */
   readonly mark: string
 }
 
-/** Where to look for an archive. */
 export interface ArchiveDeps {
   readonly client: S3Client
   readonly config: SinkConfig
@@ -19,8 +18,8 @@ export interface ArchiveDeps {
 }
 
 /**
- * Checks whether the bucket has objects of an earlier topic with the same name, which the new one must not replace: its own object names then get a mark.
- * `directory` is that of the first record that the task stores of the partition.
+ * Checks whether the bucket has objects from an earlier topic of the same name. If so, the new object names get a
+ * suffix (`mark`), so that nothing is overwritten. `directory` is where the task stores the partition's first record.
  */
 export async function findArchive(
   topicId: string,
@@ -40,7 +39,10 @@ export async function findArchive(
   }
 }
 
-/** Whether the request is denied or unsupported. After any other error a later upload can succeed, and must not replace objects that were not seen. */
+/**
+ * Whether the request was denied or is unsupported. Any other error must not skip the check, because a later upload
+ * could overwrite objects that were never seen.
+ */
 function isDeniedOrUnsupported(error: S3Error): boolean {
   return !isUnauthenticated(error) && (isUnsupported(error) || error.$metadata?.httpStatusCode === 403)
 }
@@ -54,10 +56,10 @@ async function findMark(
   const { source, topic, offset } = record
   const own = topicIdMark(topicId)
   const inTopic = (root === '' ? '' : root + slash) + topic + slash
-  // With time-based partitioning, the first directories of the topic have its oldest objects.
+  // Also search from the topic's root: with time-based partitioning, its oldest objects are in the first directories.
   for (const Prefix of [inTopic + directory + slash + namePrefix(source, plus), inTopic]) {
     let found: readonly { readonly Key: string; readonly mark: string }[] = []
-    // The objects of other partitions can fill many pages before the first one of this partition.
+    // Keep paging, because objects of other partitions can fill many pages before this partition's first object.
     for await (const { Contents = [] } of paginateListObjectsV2({ client }, { Bucket, Prefix })) {
       found = Contents.flatMap(({ Key = '' }) => {
         const name = parseObjectName(Key, config)
@@ -68,11 +70,13 @@ async function findMark(
     if (found.some(({ mark }) => mark === own)) return own
     const [first] = found
     if (first === undefined) continue
-    // The objects of a later topic can come first, although the unmarked ones are those of this undeleted topic.
+    // Prefer an object without a suffix. It may belong to this topic after an undelete, even if a later topic's objects
+    // are listed first.
     const { Key } = found.find(({ mark }) => mark === '') ?? first
     const { Metadata = {} } = await client.send(new HeadObjectCommand({ Bucket, Key }))
     const known = Metadata[TOPIC_ID]
-    // Older versions did not write the ID. A task that resumes in a topic has written its objects; a new topic starts at 0.
+    // Older releases did not store the topic ID. Assume that such objects belong to this topic unless it starts at
+    // offset 0, as a new topic does.
     return known === topicId || (known === undefined && first.mark === '' && offset > 0) ? '' : own
   }
   return ''

@@ -11,7 +11,7 @@ const LAST_PARTS = 10
 /** What all objects of a task have in common. */
 export interface ObjectSettings {
   readonly bucket: string
-  /** The size of parts for the next upload, because the memory of the task changes. */
+  /** The part size for the next upload. It varies with the task's share of memory. */
   readonly partBytes: number
   readonly tagsObjects: boolean
   /** Parameters of the requests that create an object, for example for encryption. */
@@ -25,14 +25,14 @@ export interface ObjectDeps {
   readonly signals: AbortSignals
   readonly settings: ObjectSettings
   readonly topicId: string
-  /** Whether other objects are open at the same time, whose records interleave with its own. */
+  /** Whether other objects are open at the same time, so that their records interleave with this object's. */
   readonly isBesideOthers: () => boolean
 }
 
 /** The maximum length of the offsets in the object metadata, which is limited to 2 KB. */
 const MAX_METADATA = 1_500
 
-/** An object while it is written. It is not visible before `finish`. */
+/** Writes one S3 object, which is not visible until `finish`. */
 export class ObjectWriter {
   private readonly deps: ObjectDeps
   private readonly location: { readonly Bucket: string; readonly Key: string }
@@ -41,12 +41,15 @@ export class ObjectWriter {
   private lastOffset = -1
   private offsets: RecordOffsets | null = null
   private hasHead = false
-  /** What is encoded and not sent yet. */
+  /** The encoded bytes that have not been uploaded yet. */
   private chunks: Uint8Array[] = []
   private chunkBytes = 0
   private upload: Promise<MultipartUpload> | null = null
   private readonly sent: Promise<CompletedPart>[] = []
-  /** The size of all parts but the last one: some services, such as Cloudflare R2, complete no other uploads. Null before the first part. */
+  /**
+   * The size of every part but the last, or null before the first part. Some services, such as Cloudflare R2, require
+   * equal part sizes.
+   */
   private partBytes: number | null = null
 
   constructor(deps: ObjectDeps) {
@@ -54,23 +57,23 @@ export class ObjectWriter {
     this.location = { Bucket: deps.settings.bucket, Key: deps.key }
   }
 
-  /** The memory that it needs, without what is being sent. */
+  /** The memory that this object uses, excluding uploads in flight. */
   get bytes(): number {
     return this.deps.encoder.heldBytes + this.chunkBytes
   }
 
-  /** An object cannot have more parts than those that the rest of it may need. */
+  /** Whether the object is near S3's limit on parts, with just enough left for its buffered data. */
   get isFull(): boolean {
     return this.sent.length >= MAX_PARTS - LAST_PARTS
   }
 
-  /** Throws if the record does not fit the format. The returned function adds it. */
+  /** Validates a record, and returns a function that adds it. Throws if the record does not fit the format. */
   prepare(data: Data): (offset: number) => void {
     const add = this.deps.encoder.prepare(data)
     return (offset) => this.add(add, offset)
   }
 
-  /** Reduces its memory use. Returns false if that is not possible. */
+  /** Tries to reduce this object's memory use. Returns false if that is not possible. */
   shrink(): boolean {
     const before = this.bytes
     this.take(() => this.deps.encoder.encode())
@@ -78,7 +81,7 @@ export class ObjectWriter {
     return this.bytes < before
   }
 
-  /** Sends the rest. `untilPublishable` resolves when the object may become visible. */
+  /** Uploads the remaining data. The object becomes visible only after `untilPublishable` resolves. */
   async finish(untilPublishable: Promise<void> | null): Promise<void> {
     const { uploads, signals, settings, encoder } = this.deps
     const offsets = this.offsetsText()
@@ -101,7 +104,7 @@ export class ObjectWriter {
     if (settings.tagsObjects) await this.tag()
   }
 
-  /** Discards the object. It does not appear in the bucket if it is not complete. */
+  /** Aborts the upload. An incomplete object never appears in the bucket. */
   async abort(): Promise<void> {
     const { uploads, signals } = this.deps
     uploads.heldBytes -= this.bytes
@@ -124,7 +127,7 @@ export class ObjectWriter {
     this.sendParts(this.partBytes ?? settings.partBytes)
   }
 
-  /** Sends what fills parts of this size. */
+  /** Uploads as many full parts of this size as are buffered. */
   private sendParts(size: number): void {
     while (this.chunkBytes >= size) {
       this.partBytes = size
@@ -148,7 +151,7 @@ export class ObjectWriter {
     this.deps.uploads.heldBytes += this.bytes - before
   }
 
-  /** Null if they are consecutive, or if that does not matter. */
+  /** Returns the serialized record offsets, or null if they are consecutive or their gaps do not matter. */
   private offsetsText(): string | null {
     const { offsets } = this
     return offsets === null || offsets.isContiguous || !this.deps.isBesideOthers() ? null : String(offsets)
@@ -173,13 +176,13 @@ export class ObjectWriter {
   private sendPart(bytes: number): void {
     this.addHead()
     const upload = this.upload ?? this.begin()
-    // An error surfaces in the parts, which wait for it.
+    // Avoid an unhandled rejection. The part uploads await this promise and report its error.
     upload.catch(() => undefined)
     this.upload = upload
     const { uploads, signals } = this.deps
     const [PartNumber, Body] = [this.sent.length + 1, this.takeBytes(bytes)]
     const sending = uploads.send(bytes, async (_, signal) => (await upload).sendPart(PartNumber, Body, signal), signals)
-    // `finish` waits for it. Until then `Uploads` knows of an error.
+    // Avoid an unhandled rejection. `finish` awaits this promise, and `Uploads` tracks any error until then.
     sending.catch(() => undefined)
     this.sent.push(sending)
   }

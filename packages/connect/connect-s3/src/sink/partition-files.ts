@@ -15,7 +15,7 @@ import type { AbortSignals, Uploads } from './uploads.ts'
 export interface FilesDeps {
   readonly config: SinkConfig
   readonly format: Format
-  /** What else of the records is stored. */
+  /** The record parts (keys, headers) that are stored in separate objects next to the values. */
   readonly beside: readonly SidecarPart[]
   readonly partitioner: Partitioner
   readonly timeOf: TimestampExtractor
@@ -29,34 +29,36 @@ export interface FilesDeps {
 
 /** Objects that are open together and are rotated together. */
 interface Generation extends Progress {
-  /** The offset after the last record before them. */
+  /** The offset after the last record of the previous generation. */
   readonly from: number
   records: number
   latestDirMs: number
-  /** The open objects in each directory, of each schema. */
+  /** The open objects in each directory, one entry per schema. */
   readonly directories: Map<string, RecordObjects[]>
   /** The schema of the last object that was opened in each directory. */
   readonly newest: Map<string, Schema | null>
 }
 
 interface Rotated {
-  /** The offset after its last record. */
+  /** The offset after the last record in these objects. */
   readonly end: number
   isStored: boolean
   readonly finished: Promise<void>
 }
 
 /**
- * The objects of one partition of a topic. All that are open are rotated together, so that everything before one offset is stored and can be committed.
+ * Writes the objects of one topic partition. All open objects are rotated together, so that everything before one
+ * offset is stored and can be committed.
  *
- * After a crash the records since the committed offset are redelivered. An object is named after its first record, so it replaces the one that began with
- * the same record. That leaves each record in one object, wherever the new ones end, if only objects between two commits can be there already. Therefore
- * the next objects appear in the bucket when the offset of the ones before them is committed.
+ * After a crash, the records since the committed offset are redelivered. An object is named after its first record, so
+ * it overwrites the object that started with the same record. This avoids duplicates even if the new objects end
+ * elsewhere, provided that at most one generation of uncommitted objects is visible. So each generation is published
+ * only after the previous one's offset is committed.
  */
 export class PartitionFiles {
-  /** The offset after the last record that was taken. */
+  /** The offset after the last accepted record. */
   next = 0
-  /** Null until the first record that can be stored. */
+  /** The topic ID and name suffix for this partition's objects. Null until the first storable record. */
   archive: Archive | null = null
   private readonly source: TopicPartition
   private readonly deps: FilesDeps
@@ -88,17 +90,19 @@ export class PartitionFiles {
     return this.open === null ? [] : allObjects(this.open).flatMap(({ writers }) => writers)
   }
 
-  /** Whether the next objects to be rotated can appear immediately. */
+  /** Whether all rotated objects are committed, so that the next ones can be published immediately. */
   get isCommitted(): boolean {
     return this.committedUpTo >= this.lastEnd
   }
 
-  /** The directory of a record, below that of its topic. Throws if the record lacks what determines it. */
+  /**
+   * Returns a record's directory, relative to its topic's. Throws if the record lacks a field that partitioning needs.
+   */
   chooseDirectory(record: SinkRecord, timeMs = this.deps.timeOf(record)): Directory {
     return this.isKeyOnly(record) ? this.tombstones : this.deps.partitioner(record, timeMs)
   }
 
-  /** Throws, and takes nothing, if the record cannot be stored. */
+  /** Adds a record. If it cannot be stored, this throws and changes nothing. */
   add(record: SinkRecord): void {
     const { timeOf, rotation } = this.deps
     const timeMs = timeOf(record)
@@ -113,7 +117,7 @@ export class PartitionFiles {
     if (rotation.isFull(open)) this.end()
   }
 
-  /** Rotates the objects if they are due although there are no records. */
+  /** Rotates the open objects if their time is up, even though no record has arrived. */
   rotateIfDue(nowMs: number): void {
     const isDue = this.open !== null && this.deps.rotation.isDue(this.open, nowMs)
     if (isDue || this.openObjects.some(({ isFull }) => isFull)) this.end()
@@ -133,13 +137,16 @@ export class PartitionFiles {
         this.deps.stored()
       }),
     }
-    // `Uploads` tracks non-retriable errors.
+    // Avoid an unhandled rejection. `Uploads` tracks non-retriable errors.
     ended.finished.catch(() => undefined)
     this.ended.push(ended)
     this.lastEnd = next
   }
 
-  /** Rotates the objects, and resumes at an earlier offset. Returns false, and stays where it is, until they are committed: new ones may get their names. */
+  /**
+   * Rotates the open objects and moves back to an earlier offset. Until those objects are committed, it returns false
+   * without moving, because new objects could overwrite them.
+   */
   rewind(offset: number): boolean {
     this.end()
     if (!this.isCommitted) return false
@@ -148,14 +155,17 @@ export class PartitionFiles {
     return true
   }
 
-  /** The group has committed this offset. */
+  /** Called when the group has committed this offset. */
   commit(offset: number): void {
     this.committedUpTo = offset
     for (const one of this.waiting) if (one.offset <= offset) one.resolve()
     this.waiting = this.waiting.filter((one) => one.offset > offset)
   }
 
-  /** Rotates the objects, waits for them, and returns the offset up to which everything is stored. Another task will read what cannot be stored now. */
+  /**
+   * Rotates the objects, waits for their uploads, and returns the offset up to which everything is stored. The
+   * partition's next owner rereads the rest.
+   */
   async close(): Promise<number> {
     const deadline = setTimeout(() => this.requests.abort(), CLOSE_MS)
     if (this.isCommitted) this.end()
@@ -166,7 +176,7 @@ export class PartitionFiles {
     return this.stored
   }
 
-  /** Stores nothing more: another task may have the partition already. */
+  /** Aborts all uploads, because another task may already own the partition. */
   async abort(): Promise<void> {
     this.requests.abort()
     this.giveUp()
@@ -190,7 +200,7 @@ export class PartitionFiles {
     return isTombstone(record) && this.deps.config['behavior.on.null.values'] !== 'keep'
   }
 
-  /** The directory of the tombstones that are in no file of values. */
+  /** The directory for tombstones that are stored as keys only. */
   private get tombstones(): Directory {
     return { path: this.deps.config['tombstone.encoded.partition'] }
   }
@@ -218,19 +228,19 @@ export class PartitionFiles {
     return [{ suffix: '', format, data, schema: data.schema }, ...parts]
   }
 
-  /** The value with the schema by which it is written. */
+  /** Returns the record's value, projected to the schema that it will be written with. */
   private projectValue(open: Generation, path: string, record: SinkRecord): Data {
     const { schema: given, value } = record.value
     const schema = given && this.deps.schemas.find(given)
     const newest = open.newest.get(path) ?? null
-    // A tombstone joins the object of the record before it, because the order across objects can be lost.
+    // Put a tombstone in the same object as the preceding record, because the order across objects can be lost.
     if (isTombstone(record)) return storedNull(this.deps.format, open.newest.has(path) ? newest : schema)
     if (schema === null || newest === null || !canProject(schema, newest, this.deps.config['schema.compatibility']))
       return { schema, value }
     return { schema: newest, value: project({ schema, value }, newest) }
   }
 
-  /** Objects that begin with this record. */
+  /** Opens new objects that start with this record. */
   private begin(
     open: Generation,
     path: string,
@@ -238,7 +248,7 @@ export class PartitionFiles {
   ): RecordObjects {
     const { config, uploads, objects: settings } = this.deps
     const { 'topics.dir': root, 'directory.delim': slash, 'file.delim': plus } = config
-    // The topic of the file is the one that was read: transformations may route several topics to one directory.
+    // Name the file after the original topic, because transformations may route several topics to one directory.
     const { topicId, mark } = this.archive ?? { topicId: '', mark: '' }
     const width = config['filename.offset.zero.pad.width']
     const name = objectName({ ...this.source, offset, mark }, { plus, width })
@@ -253,11 +263,11 @@ export class PartitionFiles {
     return new RecordObjects(parts, writers)
   }
 
-  /** Resolves when the offset is committed; null if it is already. */
+  /** Returns a promise that resolves when the offset is committed, or null if it already is. */
   private committed(offset: number): Promise<void> | null {
     if (offset <= this.committedUpTo) return null
     const waiting = { ...Promise.withResolvers<void>(), offset }
-    // Objects that are not uploaded yet check it later.
+    // Avoid an unhandled rejection: objects that are still uploading await this promise only later.
     waiting.promise.catch(() => undefined)
     this.waiting.push(waiting)
     return waiting.promise
@@ -272,7 +282,7 @@ async function finish(objects: readonly RecordObjects[], untilPublishable: Promi
   throw failed.reason
 }
 
-/** How long a task that loses a partition may need to store its records. */
+/** How long a task may take to store the records of a revoked partition. */
 const CLOSE_MS = 20_000
 
 function generation(from: number, firstMs: number, latestDirMs: number): Generation {

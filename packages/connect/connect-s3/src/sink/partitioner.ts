@@ -2,21 +2,21 @@ import { type Schema, type SinkRecord, timeOf } from '@millrace/connect'
 import { type SinkConfig, SettingError } from './sink-config.ts'
 import { pathFormat, zoneOffset } from './path-format.ts'
 
-/** The directory of a record, below that of its topic. */
+/** A record's directory, relative to its topic's directory. */
 export interface Directory {
   readonly path: string
-  /** The start of its time window, for time-based partitioning. */
+  /** The start of the directory's time window, for time-based partitioning. */
   readonly fromMs?: number
 }
 
-/** Chooses the directory of a record. Throws if the record lacks what determines it. */
+/** Chooses a record's directory. Throws if the record lacks a field that partitioning needs. */
 export type Partitioner = (record: SinkRecord, timeMs: number) => Directory
 
 const HOUR_MS = 3_600_000
 const DAY_MS = 24 * HOUR_MS
 const MAX_KNOWN = 10_000
 
-/** Throws an error with the key of the invalid setting. */
+/** Creates the configured partitioner. Throws a `SettingError` if a setting is invalid. */
 export function createPartitioner(config: SinkConfig): Partitioner {
   const name = config['partitioner.class'].split('.').at(-1) ?? ''
   const delimiter = config['directory.delim']
@@ -71,14 +71,14 @@ function directoryName(name: string, record: unknown): string {
   )
 }
 
-/** A field, or a nested field in dot notation. */
+/** Reads a field by name. Nested fields use dot notation. */
 function readField(record: unknown, name: string): unknown {
   const of = (value: unknown, part: string): unknown =>
     value instanceof Map ? value.get(part) : (value as Record<string, unknown> | null | undefined)?.[part]
   return of(record, name) ?? name.split('.').reduce(of, record)
 }
 
-/** The schema of a field, which is found as its value is. */
+/** Returns the schema of the field that `readField` would read. */
 function fieldSchema(record: Schema | null, name: string): Schema | undefined {
   const of = (schema: Schema | undefined, part: string): Schema | undefined =>
     schema?.fields?.find((one) => one.name === part)?.schema ?? schema?.values
@@ -110,7 +110,7 @@ function timePartitioner(config: SinkConfig, pattern: string | null, durationMs:
 
 function parsePathFormat(pattern: string, locale: string): ReturnType<typeof pathFormat> {
   try {
-    // Java also writes en_US.
+    // Also accept Java-style locales, such as en_US.
     const format = pathFormat(pattern, locale.replaceAll('_', '-'))
     format(0)
     return format
@@ -149,7 +149,7 @@ export function timestampExtractor(config: SinkConfig): TimestampExtractor {
   )
 }
 
-/** Text without a zone is in UTC, wherever the worker runs. */
+/** Parses a timestamp. Text without a time zone is treated as UTC, regardless of the worker's zone. */
 function parseUtc(text: string): number {
   const isLocal = /^\d{4}-\d\d-\d\d[T ]\d\d:\d\d(:\d\d(\.\d+)?)?$/.test(text)
   return Date.parse(isLocal ? `${text.replace(' ', 'T')}Z` : text)
@@ -157,7 +157,7 @@ function parseUtc(text: string): number {
 
 function fieldExtractor(field: string): TimestampExtractor {
   return ({ value: { schema, value }, timestamp }) => {
-    // A record without a value has no fields.
+    // A tombstone has no fields, so use the record timestamp.
     if (value === null || value === undefined) return timestamp
     const found = readField(value, field)
     const ms =

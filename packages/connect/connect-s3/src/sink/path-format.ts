@@ -6,7 +6,7 @@ interface Token {
   readonly text: string
 }
 
-/** Writes a time in its zone, which the date has as if it were UTC. */
+/** Formats one pattern field. The UTC fields of `local` hold the local time. */
 type Field = (local: Date, length: number, locale: string) => string
 
 const number =
@@ -42,7 +42,7 @@ const FIELDS: Readonly<Record<string, Field>> = {
   S: (local, length) => String(local.getUTCMilliseconds()).padStart(3, '0').padEnd(length, '0').slice(0, length),
 }
 
-/** Throws an error that names the unknown pattern letter. */
+/** Compiles a pattern. Throws if it has an unknown pattern letter. */
 export function pathFormat(pattern: string, locale: string): PathFormat {
   const tokens = tokenize(pattern)
   for (const { letter } of tokens)
@@ -63,7 +63,7 @@ function tokenize(pattern: string): readonly Token[] {
   })
 }
 
-/** The Thursday of the same week, which decides to which year the week belongs. */
+/** Returns the Thursday of the same week, which determines the ISO week-based year. */
 function isoWeekThursday(local: Date): Date {
   return new Date(local.getTime() + (4 - (local.getUTCDay() || 7)) * DAY_MS)
 }
@@ -76,11 +76,11 @@ function text(local: Date, locale: string, options: Intl.DateTimeFormatOptions):
   return new Intl.DateTimeFormat(locale, { ...options, timeZone: 'UTC' }).format(local)
 }
 
-/** Zones change their offsets at such steps only. */
+/** Time zone offsets change only on quarter-hour boundaries. */
 const STEP_MS = 15 * 60_000
 const MAX_KNOWN = 1000
 
-/** Returns the milliseconds between UTC and a time zone at a time. Throws if there is no such zone. */
+/** Returns a function that gives a zone's UTC offset in milliseconds at any time. Throws if the zone is unknown. */
 export function zoneOffset(timeZone: string): (utcMs: number) => number {
   const format = new Intl.DateTimeFormat('en-US', {
     timeZone,

@@ -2,19 +2,22 @@ import type { Data, Schema } from '@millrace/connect'
 import type { ObjectWriter } from './object-writer.ts'
 import type { RecordPart } from './record-parts.ts'
 
-/** A part of one record. */
+/** The value, key or headers of one record. */
 export interface WrittenPart extends RecordPart {
   readonly data: Data
-  /** The schema that all records of its file have; null if they may have any. */
+  /** The schema that all records in this part's file share, or null if the file accepts any schema. */
   readonly schema: Schema | null
 }
 
-/** The objects with the values, keys and headers of the same records, which have the same order in each of them. */
+/** The value, key and header objects for the same records. The records are in the same order in each object. */
 export class RecordObjects {
   readonly writers: readonly ObjectWriter[]
   private readonly schemas: readonly (Schema | null)[]
 
-  /** With the parts of the first record, the value first, and an object for each. The record still has to be added. */
+  /**
+   * Takes the parts of the first record, value first, and a writer for each part. The caller must still add that
+   * record.
+   */
   constructor(parts: readonly WrittenPart[], writers: readonly ObjectWriter[]) {
     this.schemas = parts.map(({ schema }) => schema)
     this.writers = writers
@@ -24,13 +27,16 @@ export class RecordObjects {
     return parts.every(({ schema }, at) => schema === this.schemas[at])
   }
 
-  /** Throws, and adds nothing to any of the objects, if a part does not fit its format. */
+  /** Adds a record to all objects. If any part does not fit its format, this throws and adds nothing. */
   add(parts: readonly WrittenPart[], offset: number): void {
     const adding = parts.map(({ data }, at) => (this.writers[at] as ObjectWriter).prepare(data))
     for (const add of adding) add(offset)
   }
 
-  /** Uploads the rest. The values appear last, so that a reader who finds them also finds their keys and headers. */
+  /**
+   * Completes the uploads. The value object is published last, so a reader that finds it also finds the keys and
+   * headers.
+   */
   async finish(untilPublishable: Promise<void> | null): Promise<void> {
     const [first, ...others] = this.writers
     if (others.length === 0) return first?.finish(untilPublishable)

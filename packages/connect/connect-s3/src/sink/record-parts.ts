@@ -3,20 +3,23 @@ import { type Format, storedNull } from '../formats/format.ts'
 import { STORED_HEADERS, storeHeader } from '../stored-headers.ts'
 import { createFormat, type SinkConfig } from './sink-config.ts'
 
-/** What of a record is stored in a file of its own: its value, key or headers. */
+/** A part of a record that is stored in its own file: the value, key or headers. */
 export interface RecordPart {
-  /** Comes before the extension in the names of the files. */
+  /** The file name suffix, which precedes the extension. */
   readonly suffix: string
   readonly format: Format
 }
 
-/** A part that is stored beside the value. */
+/** The key or headers, which are stored in a separate file next to the value. */
 export interface SidecarPart extends RecordPart {
-  /** Throws if the record lacks this part and the format cannot represent that. */
+  /** Extracts this part from a record. Throws if it is missing and the format cannot store null. */
   dataOf(record: SinkRecord): Data
 }
 
-/** The parts that `store.kafka.keys` and `store.kafka.headers` ask for. Throws `SettingError` if there is no such format. */
+/**
+ * Returns the parts enabled by `store.kafka.keys` and `store.kafka.headers`. Throws `SettingError` for an unknown
+ * format.
+ */
 export function storedParts(config: SinkConfig): readonly SidecarPart[] {
   const parts: SidecarPart[] = []
   if (config['store.kafka.keys']) parts.push(keyPart(createFormat('keys.format.class', config)))
@@ -49,7 +52,7 @@ function headersPart(format: Format): SidecarPart {
   }
 }
 
-/** A format that needs structs gets one with a single field. The names are those of the Java connector. */
+/** Wraps data in a single-field struct if the format requires structs. The names match the Java connector's. */
 function inStruct(
   { needsStructs }: Format,
   { name, field }: { readonly name: string; readonly field: string },
@@ -57,7 +60,7 @@ function inStruct(
   if (needsStructs !== true) return (data) => data
   const structs = new WeakMap<Schema, Schema>()
   return ({ schema, value }) => {
-    // The format reports that it needs a schema.
+    // Pass schemaless data through, and let the format report that it needs a schema.
     if (schema === null) return { schema, value }
     const struct = structs.get(schema) ?? Object.freeze({ type: 'struct', name, fields: [{ name: field, schema }] })
     structs.set(schema, struct)

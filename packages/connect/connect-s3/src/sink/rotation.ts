@@ -30,12 +30,18 @@ export class Rotation {
     return records >= this.flushSize
   }
 
-  /** Whether to rotate before a record with this time and directory. Late records never rotate: streams that mix two hours would have an object for each record. */
+  /**
+   * Whether to rotate before a record with this time and directory. Late records never trigger rotation, or a stream
+   * that mixes two hours would produce one object per record.
+   */
   rotatesBefore({ firstMs, latestDirMs }: Progress, timeMs: number, dirMs: number): boolean {
     return this.intervalMs > 0 && (timeMs - firstMs >= this.intervalMs || dirMs > latestDirMs)
   }
 
-  /** Whether to rotate although no record has arrived. The clock can also be set back, as at the end of daylight saving time. */
+  /**
+   * Whether rotation is due by the clock alone. This also handles a clock that is set back, as at the end of daylight
+   * saving time.
+   */
   isDue({ begunMs }: Progress, nowMs: number): boolean {
     return (
       (this.intervalMs > 0 && Math.abs(nowMs - begunMs) >= 1.1 * this.intervalMs) ||
@@ -43,7 +49,7 @@ export class Rotation {
     )
   }
 
-  /** Periods begin at midnight. */
+  /** Returns the scheduled rotation period that contains a time. Periods are counted from local midnight. */
   private period(utcMs: number): number {
     const localMs = utcMs + this.zoneOffset(utcMs)
     const day = Math.floor(localMs / DAY_MS)

@@ -26,12 +26,15 @@ import { KnownSchemas } from './schema-projection.ts'
 import { Uploads } from './uploads.ts'
 import { sinkProblems } from './validation.ts'
 
-/** Where the uploads of a task may be. */
+/** Where to look for a task's multipart uploads. */
 interface UploadScope {
   readonly client: S3Client
   readonly config: SinkConfig
   readonly log: Logger
-  /** The extensions of its objects, such as `.keys.avro`. Another sink may store the same topic in another format. */
+  /**
+   * The extensions of this sink's objects, such as `.keys.avro`. Another sink may store the same topic in another
+   * format.
+   */
   readonly endings: readonly string[]
 }
 
@@ -55,12 +58,15 @@ class S3SinkTask implements SinkTask<SinkConfig> {
   private uploads!: Uploads
   private deps!: FilesDeps
   private readonly files = new Map<TopicPartition, PartitionFiles>()
-  /** The location of all objects of the sink, as the source writes it in the records that it copies. */
+  /** The URL of the sink's directory, in the form that the S3 source puts in the headers of restored records. */
   private directory = ''
   private hasCopies = false
-  /** Partitions whose earlier task may have left incomplete uploads. */
+  /** Newly assigned partitions, whose previous owner may have left incomplete uploads. */
   private readonly opened = new Set<TopicPartition>()
-  /** Records of a failed `put`, which the worker redelivers. Offsets do not identify them: those also recur after a truncation. */
+  /**
+   * The records already accepted in a failed `put`, which the worker redelivers. They are tracked by identity, because
+   * offsets also repeat after a log truncation.
+   */
   private taken = new WeakSet<SinkRecord>()
 
   start(context: SinkContext<SinkConfig>): void {
@@ -155,14 +161,14 @@ class S3SinkTask implements SinkTask<SinkConfig> {
     this.client?.destroy()
   }
 
-  /** The partition was truncated, and other records have the offsets of those that the sink has taken. */
+  /** Handles a log truncation, after which new records reuse offsets that the sink has already seen. */
   private rewind({ source, offset }: SinkRecord, files: PartitionFiles): void {
     const fields = { ...source, from: files.next, to: offset }
     if (!files.rewind(offset)) throw retriable('the partition was truncated, and its older records are being stored')
     this.context.log.warn(fields, 'partition was truncated: objects may have records that the topic has lost')
   }
 
-  /** Whether the source has read the record from the directory of this sink. Otherwise the two would copy records in a loop. */
+  /** Whether the S3 source restored this record from this sink's directory. Storing it again would create a loop. */
   private isCopy({ headers, source }: SinkRecord): boolean {
     const header = headers.find(({ key }) => key === COPIED_FROM)
     if (header === undefined || headerText(header)?.startsWith(this.directory) !== true) return false
@@ -175,7 +181,7 @@ class S3SinkTask implements SinkTask<SinkConfig> {
     return true
   }
 
-  /** At the start there can be hundreds of partitions, which need not wait for each other. */
+  /** Runs `find` for all new partitions concurrently, because there can be hundreds at startup. */
   private async findAll(records: readonly SinkRecord[]): Promise<void> {
     if (Array.from(this.files.values()).every(({ archive }) => archive !== null)) return
     const first = new Map<PartitionFiles, SinkRecord>()
@@ -186,7 +192,10 @@ class S3SinkTask implements SinkTask<SinkConfig> {
     await Promise.all(Array.from(first, ([files, record]) => this.find(record, files)))
   }
 
-  /** Determines the names of the objects of the partition. Does nothing if the record cannot be stored, which `add` reports. */
+  /**
+   * Determines how a partition's objects are named. Does nothing for a record that cannot be stored, because `add`
+   * reports that.
+   */
   private async find(record: SinkRecord, files: PartitionFiles): Promise<void> {
     let directory: string
     try {
@@ -199,7 +208,7 @@ class S3SinkTask implements SinkTask<SinkConfig> {
     files.archive = await findArchive(id, { record, directory }, { client: this.client as S3Client, config, log })
   }
 
-  /** Returns why the record cannot be stored, or null. */
+  /** Adds a record. Returns the error if it cannot be stored, and null otherwise. */
   private add(record: SinkRecord, files: PartitionFiles): Error | null {
     const { 'behavior.on.null.values': behavior } = this.context.config
     if (isTombstone(record) && behavior === 'ignore') return null
@@ -220,7 +229,7 @@ class S3SinkTask implements SinkTask<SinkConfig> {
     const { uploads, context } = this
     while (uploads.bytes > context.bufferBytes) {
       this.throwFailure()
-      // The worker calls again soon. Meanwhile it can commit offsets, or give partitions to other tasks.
+      // Throw instead of waiting, so that the worker can commit offsets or rebalance before it retries.
       if (uploads.retriableError !== null) throw retriable(uploads.retriableError.message)
       if (uploads.sendingBytes < context.bufferBytes / 2 && this.sendLargest()) continue
       if (uploads.sendingBytes === 0) throw retriable('the memory is full until offsets are committed')
@@ -228,7 +237,7 @@ class S3SinkTask implements SinkTask<SinkConfig> {
     }
   }
 
-  /** Returns false if no buffer can be sent now. */
+  /** Uploads the largest buffer that can be sent now. Returns false if there is none. */
   private sendLargest(): boolean {
     const all = [...this.files.values()]
     const objects = all.flatMap(({ openObjects }) => openObjects).filter(({ bytes }) => bytes >= MIN_PART_BYTES)
@@ -250,7 +259,7 @@ class S3SinkTask implements SinkTask<SinkConfig> {
       await abortIncompleteUploads([...opened], { client, config: this.context.config, log: this.context.log, endings })
     } catch (error) {
       if (isRetriable(error)) throw retriable(`S3 cannot be reached: ${describeError(error)}`)
-      // Nothing else needs the permissions for this.
+      // Only warn, because this cleanup needs permissions that the sink does not otherwise require.
       this.context.log.warn({ error }, 'incomplete uploads of earlier tasks cannot be removed')
     }
     opened.clear()
@@ -265,7 +274,7 @@ function retriable(message: string): Error {
   return Object.assign(new Error(message), { retriable: true })
 }
 
-/** The minimum number of objects that can be open before the memory is full of buffers that are too small for a part. */
+/** The part size is limited so that this many open objects can each buffer a full part in the task's memory. */
 const OPEN_OBJECTS = 32
 
 function objectSettings(context: SinkContext<SinkConfig>): FilesDeps['objects'] {
@@ -286,8 +295,9 @@ function objectSettings(context: SinkContext<SinkConfig>): FilesDeps['objects'] 
 }
 
 /**
- * Aborts the incomplete multipart uploads of the previous owners of these partitions. Otherwise they would be paid for and never seen. A task that has lost a
- * partition without knowing it cannot complete its uploads after that.
+ * Aborts the incomplete multipart uploads left by previous owners of these partitions, which would cost money while
+ * staying invisible. This also fences a task that has not noticed losing a partition, because it can no longer complete
+ * its uploads.
  */
 async function abortIncompleteUploads(
   partitions: readonly TopicPartition[],

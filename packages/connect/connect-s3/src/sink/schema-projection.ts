@@ -4,12 +4,12 @@ import type { SinkConfig } from './sink-config.ts'
 
 type Compatibility = SinkConfig['schema.compatibility']
 
-/** Equal schemas can be different objects, for example when a converter has read them twice. */
+/** Interns schemas. Equal schemas can be different objects, for example when a converter has parsed them twice. */
 export class KnownSchemas {
   private readonly byText = new Map<string, Schema>()
   private readonly same = new WeakMap<Schema, Schema>()
 
-  /** The first schema that was equal to this one. */
+  /** Returns the canonical instance of a schema: the first equal one that was seen. */
   find(schema: Schema): Schema {
     const found = this.same.get(schema)
     if (found !== undefined) return found
@@ -22,16 +22,20 @@ export class KnownSchemas {
   }
 }
 
-/** Whether a record with the schema `own` is written with `current`, which other records of its directory have. */
+/** Whether a record with the schema `own` should be projected to `current`, the schema in use in its directory. */
 export function canProject(own: Schema, current: Schema, compatibility: Compatibility): boolean {
   if (own === current) return true
   if (compatibility === 'NONE' || own.version === undefined || current.version === undefined) return false
-  // Only different versions of one schema have an order. Change events keep their version when a column is added.
+  // Project only between different versions of the same schema. Equal versions prove nothing, because change events
+  // keep their version when a column is added.
   if (own.name !== current.name) return false
   return compatibility === 'FORWARD' ? own.version > current.version : own.version < current.version
 }
 
-/** The value in another version of its schema: new fields get their defaults, and missing ones are dropped. Throws if that is impossible. */
+/**
+ * Converts a value to another version of its schema. Added fields get their defaults, and removed fields are dropped.
+ * Throws if that is impossible.
+ */
 export function project({ schema, value }: Data, to: Schema): unknown {
   if (value === null || value === undefined) {
     if (value === null && to.optional === true) return null
@@ -42,7 +46,7 @@ export function project({ schema, value }: Data, to: Schema): unknown {
   if (schema === null || schema === to) return value
   if (schema.type !== to.type && !isWider(to.type, schema.type))
     throw new Error(`the versions of its schema have different types, ${schema.type} and ${to.type}`)
-  // The logical type of a number specifies its unit, such as milliseconds.
+  // Numbers with different logical types may have different units, such as milliseconds and microseconds.
   if (NUMBERS.includes(to.type) && schema.name !== undefined && to.name !== undefined && schema.name !== to.name)
     throw new Error(`the versions of its schema have different types, ${schema.name} and ${to.name}`)
   if (to.type === 'struct') return projectStruct(schema, value as Readonly<Record<string, unknown>>, to)

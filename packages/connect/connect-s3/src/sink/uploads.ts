@@ -8,13 +8,12 @@ const BACKOFF_MS = { first: 100, max: 10_000 }
 
 /** The signals that limit how long a request may take. */
 export interface AbortSignals {
-  /** Once it is aborted, failed requests are no longer retried. */
+  /** When this signal is aborted, failed requests are no longer retried. */
   readonly retries: AbortSignal
   /** Aborts in-flight requests. */
   readonly requests: AbortSignal
 }
 
-/** Reports the status of the task. */
 export interface UploadsDeps {
   readonly client: S3Client
   readonly failed: (reason: string) => void
@@ -23,9 +22,12 @@ export interface UploadsDeps {
   readonly certainty: () => Promise<void>
 }
 
-/** The requests of a task: a few at once, retried for as long as S3 is unreachable. It also counts the memory of everything that is not in S3 yet. */
+/**
+ * Runs a task's S3 requests with limited concurrency, and retries them while S3 is unreachable. It also tracks the
+ * memory used by data that is not uploaded yet.
+ */
 export class Uploads {
-  /** The bytes of objects, without what is being sent. */
+  /** The bytes buffered in open objects, excluding uploads in flight. */
   heldBytes = 0
   sendingBytes = 0
   /** Why requests are currently being retried. */
@@ -45,7 +47,7 @@ export class Uploads {
     return this.heldBytes + this.sendingBytes
   }
 
-  /** Resolves when a request has completed, or has begun to fail. */
+  /** Resolves when a request completes or starts failing. */
   waitForChange(): Promise<void> {
     return new Promise((resolve) => this.watching.push(resolve))
   }
@@ -79,7 +81,7 @@ export class Uploads {
         this.retriableError = null
         return result
       } catch (error) {
-        // Other requests that are still being retried report their errors again.
+        // Clearing the error is safe: any request that is still being retried sets it again.
         if (retries.aborted) this.retriableError = null
         if (retries.aborted) throw error
         if (!isRetriable(error)) {

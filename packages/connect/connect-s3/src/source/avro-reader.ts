@@ -29,7 +29,7 @@ const CODECS: Readonly<Record<string, (block: Buffer, maxBytes: number) => Buffe
 /** Node's error when the output exceeds `maxOutputLength`. */
 const TOO_LARGE = 'ERR_BUFFER_TOO_LARGE'
 
-/** Avro's object container files. */
+/** Reads Avro object container files. */
 export const readAvro: Reader = async function* (file) {
   const bytes = new ByteStream(await readContent(file), file.limits)
   if ((await bytes.take(MAGIC.length)).toString('latin1') !== MAGIC) throw new Error('it is not an Avro file')
@@ -45,7 +45,8 @@ export const readAvro: Reader = async function* (file) {
     fromAvroSchema(parseExactly(avro) as AvroSchema),
     types.parse(JSON.parse(avro), types.newRegistry()),
   ]
-  // The sink allows null only for tombstones and missing keys. The records keep their schema in a registry.
+  // The sink makes the schema optional only to store tombstones and missing keys. Undo that, so that restored records
+  // keep their registry schema.
   const schema = file.isOfSink && stored.optional === true ? { ...stored, optional: false } : stored
   while (await bytes.hasMore()) {
     const count = await bytes.long()
@@ -79,7 +80,7 @@ function* decodeBlock({ block, count, schema, type, limits }: Block) {
   for (let at = 0; at < count; at++) {
     const { value, offset } = type.decode(block, position) as { readonly value: unknown; readonly offset: number }
     if (offset < 0) throw new Error('a block ends in the middle of a record')
-    // Records of a type such as null need no bytes, so that a few bytes could be any number of them.
+    // Records of a type such as null take no bytes, so a tiny block could claim any number of them.
     if (offset === position)
       checkLimit(limits, 'record.max.elements', count, 'a block has more records without any bytes than')
     position = offset
@@ -87,7 +88,7 @@ function* decodeBlock({ block, count, schema, type, limits }: Block) {
   }
 }
 
-/** The content of a file in pieces of the sizes that the format names. */
+/** Reads a file's content in pieces of exactly the requested sizes. */
 class ByteStream {
   private readonly chunks: AsyncIterator<Buffer>
   private readonly limits: Limits
@@ -147,7 +148,7 @@ class ByteStream {
   }
 }
 
-/** Compressed blocks begin with their length as a varint. */
+/** Reads the uncompressed length, a varint at the start of a Snappy block. */
 function lengthOfSnappy(block: Buffer): number {
   let length = 0
   for (let at = 0; ; at++) {

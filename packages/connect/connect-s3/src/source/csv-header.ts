@@ -2,30 +2,32 @@
 export interface CsvDialect {
   readonly delimiter: string
   readonly recordDelimiters: string[]
-  /** Whether a space follows each separator, which belongs to neither names nor values. */
+  /** Whether each separator is followed by a space that is not part of the field. */
   readonly hasSpaces: boolean
-  /** How many bytes come before the header: the line with which Excel names the separator. */
+  /** The length of Excel's `sep=` line before the header, or 0 if there is none. */
   readonly skippedBytes: number
 }
 
 const SEPARATORS = [',', ';', '\t', '|']
 const NAMED = /^\uFEFF?"?sep=(.)"?(?:\r\n?|\n)/i
-/** A quoted field, which can contain separators and line breaks, and may be incomplete. */
+/** Matches a quoted field, even an unterminated one. It can contain separators and line breaks. */
 const QUOTED = /"(?:[^"]|"")*(?:"|$)/g
 const BLANK_LINES = /^\uFEFF?(?:[ ]*[\r\n])+/
 const MAX_PREFIX_BYTES = 1 << 20
 
-/** Whether the header, the row after it and the line before it are there. */
+/** Whether enough bytes have been read to detect the dialect: any `sep=` line, the header and the first row. */
 export function hasHeader(start: Buffer): boolean {
   if (start.length > MAX_PREFIX_BYTES) return true
   const text = start.toString()
-  // After the last line end one character more, because a line feed can follow.
+  // Require a character after the last line break, because a CR may still be followed by an LF.
   return firstLines(text.replace(NAMED, '')).length > 2 && /[^\r\n]$/.test(text)
 }
 
 /**
- * Detects the field separator, unless `given` specifies it: one that occurs in the header and equally often in the next row, or else a comma.
- * Lines may end with CR LF and LF in the same file; they end with CR alone only if the first one does.
+ * Detects the CSV dialect. Unless `given` specifies the separator, it picks one that occurs equally often in the header
+ * and the first row, and defaults to a comma.
+ *
+ * A file may mix CRLF and LF line endings. A lone CR ends lines only if it ends the first line.
  */
 export function detectDialect(start: Buffer, given: string | null): CsvDialect {
   const text = start.toString('utf8', 0, MAX_PREFIX_BYTES)
@@ -42,7 +44,10 @@ export function detectDialect(start: Buffer, given: string | null): CsvDialect {
   }
 }
 
-/** The header, the next row and the rest, without blank lines. `""` stands for each field in quotation marks. */
+/**
+ * Splits text into the header, the first row and the rest, skipping blank lines. Each quoted field is replaced with
+ * `""`.
+ */
 function firstLines(text: string): string[] {
   return text
     .replace(BLANK_LINES, '')
@@ -63,7 +68,7 @@ function detectSeparator(header: string, row: string | undefined): string {
   return first?.one ?? ','
 }
 
-/** Whether quotation marks are only around whole fields. */
+/** Whether, with this separator, quotes enclose only whole fields. */
 function hasWholeFields(line: string, separator: string): boolean {
   return line.split(separator).every((field) => !field.includes('"') || field.trim() === '""')
 }

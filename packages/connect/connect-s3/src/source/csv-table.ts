@@ -1,27 +1,33 @@
 import { type Data, OPTIONAL_STRING, type Schema } from '@millrace/connect'
 
-/** Columns that rows have values in, and the schema of such rows. */
+/** The columns to include in a record, and the resulting schema. */
 interface Columns {
   readonly names: readonly string[]
-  /** Where the fields of these names are in a row. */
+  /** The position of each named column in a row. */
   readonly indexes: readonly number[]
   readonly schema: Schema
 }
 
-/** Files have one column without a name, or two. */
+/** The maximum number of cached column sets. Real files have only one or two unnamed columns. */
 const MAX_KNOWN = 16
 
 /** Converts the rows of a CSV file to structs of strings. */
 export class CsvTable {
   private readonly names: readonly string[]
-  /** By the unnamed column that has a value, which is the row index in the files of some applications. */
+  /**
+   * The cached column sets, keyed by the unnamed column that has a value. Some applications write the row index in such
+   * a column.
+   */
   private readonly columns = new Map<number | undefined, Columns>()
 
   constructor(header: readonly string[]) {
     this.names = columnNames(header.map((name) => name.trim()))
   }
 
-  /** Null for a row without any value, as spreadsheets leave them below a table. Throws if the fields of the row are not those of the header. */
+  /**
+   * Converts a row to a struct. Returns null for a blank row, which spreadsheets often leave below a table. Throws if
+   * the field count does not match the header.
+   */
   toData(row: readonly string[], line: number): Data | null {
     const { length } = this.names
     if ((length > 1 || row.length > 1) && row.every(isBlank)) return null
@@ -55,7 +61,7 @@ function isBlank(field: string): boolean {
   return field.trim() === ''
 }
 
-/** The second `name` is `name_1`, so that no value is lost. */
+/** Makes the header names unique, so that no value is lost: a second `name` becomes `name_1`. */
 function columnNames(header: readonly string[]): readonly string[] {
   const used = new Set(header)
   const seen = new Set<string>()

@@ -4,7 +4,7 @@ const MIB = 2 ** 20
 const key = (value: number, doc: string) =>
   ({ type: 'LONG', default: value, min: 1, importance: 'LOW', group: 'Limits', doc }) as const
 
-/** A few bytes can expand enormously. These settings limit how much a task accepts before it rejects a file. */
+/** Settings that limit how much a task decodes before it rejects a file, because a few bytes can expand enormously. */
 export const LIMIT_KEYS = {
   'record.max.bytes': key(
     100 * MIB,
@@ -36,7 +36,7 @@ export function checkLimit(limits: Limits, name: keyof Limits, value: number, wh
     throw new Error(`${what} ${limits[name]}. If the file is valid, set ${name} to a larger number.`)
 }
 
-/** Passes on the decompressed content of a file of `size` bytes, until it exceeds the limit. */
+/** Forwards a file's decompressed content, and throws once it exceeds the limit. `size` is the file's stored size. */
 export async function* limitedContent(
   content: AsyncIterable<Buffer>,
   { size, limits }: { readonly size: number; readonly limits: Limits },
@@ -59,7 +59,7 @@ export class PartialLine {
     this.limits = limits
   }
 
-  /** `end` is where the last line that ends in the chunk does; 0 if none does. */
+  /** Counts a chunk. `end` is the position after its last line break, or 0 if it has none. */
   add({ length }: { readonly length: number }, end: number): void {
     this.bytes = end > 0 ? length - end : this.bytes + length
     checkLimit(this.limits, 'record.max.bytes', this.bytes, 'a line has more bytes than')
@@ -68,10 +68,10 @@ export class PartialLine {
 
 const QUOTE = 0x22
 const BACKSLASH = 0x5c
-/** Each value but the first follows a comma or begins inside of a list or object. */
+/** The characters that precede every JSON value except the top-level one. */
 const BEFORE_VALUES = new Set(Buffer.from(',[{'))
 
-/** Throws if a line of JSON has more values than the limit: each needs many times the bytes that it has in the line. */
+/** Throws if a line of JSON has too many values. A parsed value takes many times more memory than its text. */
 export function checkElements(limits: Limits, line: Buffer): void {
   if (line.length <= limits['record.max.elements']) return
   let [count, inText] = [1, false]

@@ -22,7 +22,9 @@ export class ObjectFiles {
     this.settings = { encoding: config['file.charset'], separator: parseSeparator(config['csv.separator.char']) }
   }
 
-  /** `before` is the offset of the object, or of one that had its name. */
+  /**
+   * Opens an object. `before` is the stored offset for its key, which may belong to an earlier object with that name.
+   */
   async open(object: FoundObject, before: ObjectOffset | null): Promise<OpenObject> {
     const { keys, headers } = await listSidecars(this.client, this.config, object)
     const metadata: ObjectMetadata = { offsets: '', topicId: '' }

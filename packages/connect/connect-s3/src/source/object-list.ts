@@ -13,11 +13,11 @@ export interface ListedObject {
 export interface FoundObject extends ListedObject {
   readonly topic: string
   readonly modifiedMs: number
-  /** Of objects that the sink has written: where their records come from. */
+  /** The topic, partition and offset from the object's name, or null if the sink did not write it. */
   readonly origin: ObjectName | null
 }
 
-/** Which of the tasks this one is. */
+/** A task's number, and the total number of tasks. */
 export interface Shard {
   readonly number: number
   readonly count: number
@@ -25,13 +25,13 @@ export interface Shard {
 
 export interface Search {
   readonly share: Shard
-  /** Called for every object, also for those that belong to no topic. */
+  /** Called for every object, including those that map to no topic. */
   readonly seen: (key: string) => void
 }
 
 /**
- * All current objects of a task, in pages. Every scan lists the whole directory, because the names of new objects can sort before those of old ones.
- * The objects of one partition of a topic belong to one task, so that their order is kept.
+ * Lists a task's objects page by page. Every scan lists the whole directory, because new objects can sort before old
+ * ones. All objects of a topic partition go to the same task, which preserves their order.
  */
 export async function* listObjects(
   client: S3Client,
@@ -62,7 +62,7 @@ export function isInShard(config: SourceConfig, { number, count }: Shard): (key:
   }
 }
 
-/** The objects with the keys and headers of an object that the sink has written. */
+/** Finds the key and header objects that accompany a value object written by the sink. */
 export async function listSidecars(
   client: S3Client,
   config: SourceConfig,
@@ -96,7 +96,10 @@ function describer(config: SourceConfig): (key: string) => Described | null {
   }
 }
 
-/** The order in which objects are read: that of their records, or that of their names. Of topics with the same name, the first one to be written comes first. */
+/**
+ * Sorts objects into reading order: by record offset if known, otherwise by name. If a topic was recreated, the earlier
+ * topic's objects come first.
+ */
 export function sortObjects(objects: readonly FoundObject[]): FoundObject[] {
   const begunMs = new Map<string, number>()
   const archiveOf = ({ topic, partition, mark }: ObjectName): string => `${topic}:${partition}:${mark}`

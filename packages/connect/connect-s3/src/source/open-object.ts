@@ -13,7 +13,10 @@ export type ObjectOffset = Lineage & {
   readonly complete: boolean
 }
 
-/** What stays the same when the sink replaces an object with one that begins with the same records. Other objects, and offsets of older versions, lack it. */
+/**
+ * Identifies an object's content, and stays the same when the sink replaces the object with one that starts with the
+ * same records. Empty for objects not written by the sink, and in offsets from older releases.
+ */
 type Lineage = {
   /** The id of the topic that the records are from, if the object records it. */
   readonly topicId?: string
@@ -30,16 +33,16 @@ export interface ObjectMetadata {
 interface Source {
   readonly location: string
   readonly records: AsyncIterator<() => StoredRecord | null>
-  /** Complete when the first record was read. */
+  /** The object's metadata, which is complete only after the first record was read. */
   readonly metadata: Readonly<ObjectMetadata>
 }
 
-/** An object while it is read. */
+/** An object that is being read. */
 export class OpenObject {
   readonly found: FoundObject
-  /** Its directory, as sinks know it. */
+  /** The URL of the object's directory, in the form that sinks use to recognize their own records. */
   readonly location: string
-  /** How many of its records were returned. */
+  /** How many of the object's records have been returned. */
   record: number
   private readonly before: ObjectOffset | null
   private lineage: Lineage = {}
@@ -48,7 +51,7 @@ export class OpenObject {
   private readonly metadata: Readonly<ObjectMetadata>
   private offsets: OffsetReader | null = null
 
-  /** `before` is the offset of the object, or of one that had its name. */
+  /** `before` is the stored offset for the object's key, which may belong to an earlier object with that name. */
   constructor(found: FoundObject, before: ObjectOffset | null, { location, records, metadata }: Source) {
     this.location = location
     this.found = found
@@ -58,7 +61,7 @@ export class OpenObject {
     this.metadata = metadata
   }
 
-  /** Reads up to the next record, unless that was done. */
+  /** Returns the next record without consuming it. */
   async peek(): Promise<Next> {
     this.next ??= await (this.offsets === null ? this.resume() : this.records.next())
     return this.next
@@ -69,12 +72,15 @@ export class OpenObject {
     return { etag: this.found.etag, record: this.record, complete, ...this.lineage }
   }
 
-  /** The offset of the record that `peek` has read. An object without more records comes before all others, so that it can be closed. */
+  /**
+   * The offset of the record that `peek` has read. It is -1 at the end, so that an exhausted object sorts first and
+   * gets closed.
+   */
   get offset(): number {
     return this.next?.done === true ? -1 : (this.offsets?.offset ?? -1)
   }
 
-  /** The record was returned or skipped. */
+  /** Moves past the current record, once it was returned or skipped. */
   advance(): void {
     this.next = null
     this.record++
@@ -85,7 +91,7 @@ export class OpenObject {
     await this.records.return?.()
   }
 
-  /** Skips the records that were read before, unless they were those of another object with this name. */
+  /** Skips the records that were already read, unless they came from a different object with the same name. */
   private async resume(): Promise<Next> {
     const { found, before, metadata } = this
     let next = await this.records.next()
@@ -106,12 +112,15 @@ function computeLineage(decode: () => StoredRecord | null, { topicId }: ObjectMe
   try {
     return { ...ofTopic, first: crc32(encodeValue(null, decode()?.value.value)) }
   } catch {
-    // The record is reported when it is returned.
+    // Ignore the decoding error here. It is reported when the record is consumed.
     return ofTopic
   }
 }
 
-/** The id of the topic decides where both have one, because a record that is stored again can differ, for example by a transformation that adds the time. */
+/**
+ * Whether an object continues the one that was read before. Topic IDs take precedence over checksums, because a
+ * rewritten record can differ, for example if a transformation adds a timestamp.
+ */
 function continues(now: Lineage, before: Lineage): boolean {
   if (now.topicId !== undefined && before.topicId !== undefined) return now.topicId === before.topicId
   return before.first === undefined || before.first === now.first

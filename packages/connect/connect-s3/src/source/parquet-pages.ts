@@ -21,12 +21,12 @@ const CODECS: Readonly<Record<string, Decompress>> = {
   },
 }
 
-/** What a row, and a value in a column or a row, need in memory besides the bytes of the value. */
+/** The estimated memory overhead per row and per value, on top of the data itself. */
 const ROW_BYTES = 64
 const VALUE_BYTES = 8
 
 const DICTIONARY = ['PLAIN_DICTIONARY', 'RLE_DICTIONARY']
-/** By their numbers in the headers of pages. */
+/** The Parquet encodings, indexed by their code in page headers. */
 const ENCODINGS = [
   'PLAIN',
   'GROUP_VAR_INT',
@@ -41,9 +41,9 @@ const ENCODINGS = [
 ]
 
 interface Page {
-  /** Version 2 pages store their levels uncompressed. */
+  /** The page type. `older` and `newer` are data page versions 1 and 2. Version 2 stores its levels uncompressed. */
   readonly kind: 'dictionary' | 'older' | 'newer'
-  /** How many values it has, with those that are null. */
+  /** The number of values in the page, including nulls. */
   readonly values: number
   readonly nulls: number
   readonly bytes: number
@@ -55,16 +55,18 @@ interface Column {
   readonly start: number
   readonly end: number
   readonly path: readonly SchemaTree[]
-  /** Those whose headers were checked, and that hyparquet has not decompressed yet. */
+  /** The pages whose headers were checked, but which hyparquet has not decompressed yet. */
   readonly pages: Page[]
 }
 
 /**
- * Checks a row group while hyparquet reads it. hyparquet allocates everything that the file claims to have, and a few bytes can claim any number of equal
- * values.
+ * Validates a row group while hyparquet reads it. hyparquet allocates memory for whatever the file declares, and a few
+ * bytes can declare any number of repeated values.
  */
 export class RowGroupValidator {
-  /** For hyparquet. Each column has its own codec, so that each of its pages passes through here. */
+  /**
+   * The row group to pass to hyparquet. Each column gets a custom codec, which routes its pages through this validator.
+   */
   readonly group: RowGroup
   readonly compressors: Readonly<Record<string, (bytes: Uint8Array, length: number) => Uint8Array>>
   private readonly columns: readonly Column[]
@@ -77,7 +79,8 @@ export class RowGroupValidator {
     this.rows = Number(group.num_rows)
     this.reserve(this.rows * ROW_BYTES)
     this.columns = group.columns.map(({ meta_data: meta }) => toColumn(meta, schema))
-    // S3 rejects or ignores such a range, which would count as a failed request instead of a corrupt file.
+    // Check the ranges first. S3 rejects or ignores an invalid range, which would look like a failed request rather
+    // than a corrupt file.
     if (this.rows > 0 && !this.columns.every(({ start, end }) => start >= 0 && start < Math.min(end, size)))
       throw new Error('a column is empty or begins outside of the file')
     const columns = group.columns.map((column, at) => ({
@@ -112,7 +115,10 @@ export class RowGroupValidator {
     }
   }
 
-  /** Checks the levels of a version 2 page. Returns true if its values are compressed, so that `unpack` checks them; others are checked here. */
+  /**
+   * Checks the levels of a version 2 page, and its values if they are uncompressed. Returns true if they are
+   * compressed, in which case `unpack` checks them later.
+   */
   private checkPageV2(
     column: Column,
     page: Page,
@@ -227,7 +233,10 @@ function bitWidth(level: number): number {
   return 32 - Math.clz32(level)
 }
 
-/** Strings are stored without the prefix that they share with the previous one, however long it is. */
+/**
+ * Returns the total decoded length of prefix-compressed strings. It can far exceed the stored size, because shared
+ * prefixes are omitted.
+ */
 function lengthOfTexts(bytes: Uint8Array, offset: number, count: number): number {
   const reader = { view: new DataView(bytes.buffer, bytes.byteOffset, bytes.length), offset }
   const lengths = new Int32Array(count)

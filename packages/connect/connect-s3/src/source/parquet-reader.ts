@@ -29,17 +29,17 @@ import { ThriftReader } from './thrift.ts'
 
 const UTF8 = new TextDecoder('utf-8', { ignoreBOM: true })
 
-/** Values as the file has them, so that no digit is lost. */
+/** Overrides hyparquet's parsers to keep raw values, so that no precision is lost. */
 const PARSERS = {
   timestampFromMilliseconds: narrowInteger,
   timestampFromMicroseconds: narrowInteger,
   timestampFromNanoseconds: narrowInteger,
   dateFromDays: (days: number) => days,
-  // The library would remove U+FEFF at the start of each string.
+  // hyparquet's default decoder would strip a leading U+FEFF from each string.
   stringFromBytes: (bytes: Uint8Array) => bytes && UTF8.decode(bytes),
 }
 
-/** Parquet files, one row group at a time. */
+/** Reads Parquet files, one row group at a time. */
 export const readParquet: Reader = async function* (object) {
   const metadata = withUsualForms(withRawDecimals(await readMetadata(object)))
   const schema = fileSchema(metadata)
@@ -71,7 +71,7 @@ export const readParquet: Reader = async function* (object) {
 }
 
 const TAIL_BYTES = 512 * 1024
-/** The length of the metadata and the magic number, at the end of the file. */
+/** The size of the file trailer: the metadata length and the magic number. */
 const END_BYTES = 8
 
 async function readMetadata(object: ObjectFile): Promise<FileMetaData> {
@@ -83,7 +83,7 @@ async function readMetadata(object: ObjectFile): Promise<FileMetaData> {
     checkLimit(limits, 'parquet.group.max.bytes', length, 'its metadata have more bytes than')
     tail = Buffer.from(toArrayBuffer(await object.slice(size - length, size)))
   }
-  // The library reports an invalid magic number or length.
+  // Validate the Thrift structure first. hyparquet itself reports an invalid magic number or length.
   if (length <= tail.length) new ThriftReader(tail.subarray(0, -END_BYTES), tail.length - length).struct()
   return parquetMetadata(tail)
 }
@@ -100,7 +100,10 @@ function narrowInteger(value: number | bigint): number | bigint {
   return Number.isSafeInteger(Number(value)) ? Number(value) : value
 }
 
-/** The library joins paths with dots, and would confuse the field `a.b` with the field `b` of the struct `a`. */
+/**
+ * Escapes dots in field names. hyparquet joins paths with dots, and would confuse a field `a.b` with the field `b` of a
+ * struct `a`.
+ */
 function withEscapedNames(metadata: FileMetaData): FileMetaData {
   const escapeColumn = ({ meta_data: data, ...column }: ColumnChunk): ColumnChunk =>
     data === undefined
@@ -117,7 +120,7 @@ function escapeName(name: string): string {
   return name.replaceAll('.', '\0')
 }
 
-/** The library would read decimals as numbers, which are not exact. */
+/** Makes hyparquet return raw decimals, instead of converting them to inexact numbers. */
 function withRawDecimals(metadata: FileMetaData): FileMetaData {
   const schema = metadata.schema.map((element): SchemaElement => {
     if (decimalScale(element) === null) return element
@@ -128,19 +131,21 @@ function withRawDecimals(metadata: FileMetaData): FileMetaData {
 }
 
 /**
- * The library knows lists and maps by the older of the two annotations only, and takes the items of a list for their only field where an old writer has put
- * them into the repeated group itself. Such a list is read as the group that it is, and {@link fromParquet} takes the items out.
+ * Rewrites type annotations into forms that hyparquet reads correctly.
+ *
+ * It recognizes lists and maps only by the older `converted_type` annotation. It also misreads legacy lists whose
+ * repeated group is the item itself. Those are read as plain groups, and {@link fromParquet} extracts the items.
  */
 function withUsualForms(metadata: FileMetaData): FileMetaData {
   const schema = metadata.schema.map((element, at): SchemaElement => {
     const { converted_type: _, ...rest } = element
     const { logical_type: __, ...plain } = rest
-    // Geometries stay bytes, which other applications read as WKB. So do variants, whose parts can contain each other.
+    // Leave geometries as WKB bytes. Leave variants as bytes too, because their parts can be recursive.
     if (SHAPES.includes(element.logical_type?.type ?? '')) return plain
-    // The library would leave enums as bytes, and parse JSON.
+    // Read enums and JSON as strings. hyparquet would return enums as bytes, and parse JSON.
     if (OTHER_TEXTS.includes(element.converted_type ?? element.logical_type?.type ?? ''))
       return { ...plain, converted_type: 'UTF8' }
-    // The library would turn the keys of a map into strings.
+    // Hide the map from hyparquet, which would convert its keys to strings.
     if (isMap(element)) return { ...rest, logical_type: { type: 'MAP' } }
     if (!isList(element)) return element
     const item = metadata.schema[at + 1]
@@ -159,7 +164,7 @@ function isList({ converted_type, logical_type }: SchemaElement): boolean {
 }
 
 function isMap({ converted_type, logical_type, repetition_type }: SchemaElement): boolean {
-  // Old writers have annotated the map itself with the type of its entries.
+  // Old writers put the annotation for map entries on the map itself.
   return (
     converted_type === 'MAP' ||
     logical_type?.type === 'MAP' ||
@@ -172,7 +177,7 @@ function isItem({ num_children: children = 0, name }: SchemaElement, list: strin
   return children !== 1 || name === 'array' || name === `${list}_tuple`
 }
 
-/** Null if the values are not decimals. */
+/** Returns a column's decimal scale, or null if it is not a decimal. */
 function decimalScale({ converted_type, logical_type, scale = 0 }: SchemaElement): number | null {
   if (logical_type?.type === 'DECIMAL') return logical_type.scale
   return converted_type === 'DECIMAL' ? scale : null
@@ -232,7 +237,10 @@ function leafSchema({ type = 'BYTE_ARRAY', converted_type, logical_type, scale }
 }
 
 const NANOS = 'io.debezium.time.NanoTimestamp'
-/** Kafka Connect has no times finer than milliseconds. Debezium's names for them are known to many sinks. */
+/**
+ * Maps Parquet time types to logical types. Kafka Connect has nothing finer than milliseconds, so finer units use
+ * Debezium's names, which many sinks know.
+ */
 const LOGICAL: Readonly<Record<string, string>> = {
   DATE,
   TIME_MILLIS: TIME,
@@ -241,9 +249,9 @@ const LOGICAL: Readonly<Record<string, string>> = {
   TIMESTAMP_NANOS: NANOS,
 }
 
-/** The connector's value for one of the library. */
+/** Converts a value from hyparquet to a Connect value. */
 function fromParquet(schema: Schema, value: unknown): unknown {
-  // Repeated fields are never null, but the library has no value for an empty one.
+  // A repeated field is never null, but hyparquet returns no value when it is empty.
   if (value === null || value === undefined) return schema.type === 'array' && schema.optional !== true ? [] : null
   if (schema.name === DECIMAL) return formatDecimal(Number(schema.parameters?.['scale'] ?? 0), value)
   switch (schema.type) {
@@ -263,14 +271,14 @@ function fromParquet(schema: Schema, value: unknown): unknown {
     case 'int64':
       return narrowInteger(value as bigint)
     case 'bytes':
-      // A copy, because the value is a view of the whole page.
+      // Copy the bytes, because the value is a view that would keep the whole page in memory.
       return Buffer.from(value as Uint8Array)
     default:
       return value
   }
 }
 
-/** A map, or a list of an old writer, is a group with one field, which has the items. */
+/** Extracts the items of a map or a legacy list, which is read as a group with a single field. */
 function groupItems(value: readonly unknown[] | object): readonly unknown[] {
   return Array.isArray(value) ? value : ((Object.values(value)[0] ?? []) as readonly unknown[])
 }

@@ -1,12 +1,12 @@
 import { ThriftReader } from './thrift.ts'
 
-/** Where a list of runs begins, and what is in it. */
+/** The position and layout of run-length encoded data. */
 export interface Runs {
   readonly at: number
   /** How many bits a value has. */
   readonly width: number
   readonly count: number
-  /** Of the runs, in bytes; null if it precedes them. */
+  /** The length of the runs in bytes, or null if a length prefix precedes them. */
   readonly length: number | null
   /** The value to count. */
   readonly wanted?: number
@@ -16,8 +16,8 @@ export interface Runs {
 const MAX_FILLED = 512
 
 /**
- * Reads the runs of levels or dictionary indexes, and returns where they end and how many values are the wanted one. Throws if a run has more values
- * than the page: hyparquet would allocate memory for all of them.
+ * Validates run-length encoded levels or dictionary indexes. Returns their end position, and how many values equal
+ * `wanted`. Throws if a run has more values than its page, because hyparquet would allocate memory for all of them.
  */
 export function checkRuns(bytes: Uint8Array, { at, width, count, length, wanted = -1 }: Runs) {
   const reader = new ThriftReader(bytes, at)
@@ -28,7 +28,7 @@ export function checkRuns(bytes: Uint8Array, { at, width, count, length, wanted 
     const head = reader.varint()
     const isPacked = (head & 1) === 1
     const run = isPacked ? (head >> 1) << 3 : head >>> 1
-    // Such a run has the same few bytes for any number of values.
+    // A repeated or zero-width run can declare any number of values in a few bytes.
     const isUnlimited = !isPacked || width === 0
     if (run < 0 || (isUnlimited && run > count - seen + MAX_FILLED))
       throw new Error('a run of equal values is longer than its page')

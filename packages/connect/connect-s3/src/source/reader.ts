@@ -2,17 +2,17 @@ import type { Readable } from 'node:stream'
 import type { Data } from '@millrace/connect'
 import type { Limits } from './limits.ts'
 
-/** An object that is read. All requests fail if it was replaced meanwhile. */
+/** An S3 object to read. Requests fail if it has been replaced in the meantime. */
 export interface ObjectFile {
   readonly key: string
   readonly size: number
-  /** Whether the sink has written it, so that its name identifies its content. */
+  /** Whether the S3 sink wrote the object, so that its name reliably identifies its format. */
   readonly isOfSink: boolean
   readonly settings: TextSettings
   readonly limits: Limits
-  /** Its whole content. */
+  /** Streams the object's whole content. */
   stream(): Promise<Readable>
-  /** The bytes from `start` to before `end`. */
+  /** Reads the bytes from `start` (inclusive) to `end` (exclusive). */
   slice(start: number, end: number): Promise<Uint8Array>
   /** Called before the first record if the file stores the offsets of its records. */
   reportOffsets(offsets: string): void
@@ -20,10 +20,10 @@ export interface ObjectFile {
   warn(message: string): void
 }
 
-/** The text format, where it cannot be detected from the content. */
+/** Settings for text files whose format cannot be detected from their content. */
 export interface TextSettings {
   readonly encoding: string | null
-  /** Of the fields in CSV. */
+  /** The CSV field separator, or null to detect it. */
   readonly separator: string | null
 }
 
@@ -39,7 +39,7 @@ export function fileExtension(key: string): string {
 }
 
 /**
- * Reads the records of an object in order, without having all in memory. A record is decoded when the function is called, which throws if it is corrupt,
- * and returns null for a row that yields no record but is counted as one.
+ * Streams an object's records in order. Each item is a function that decodes one record, and throws if it is corrupt.
+ * It returns null for a row that counts toward the offset but yields no record.
  */
 export type Reader = (file: ObjectFile) => AsyncIterable<() => Data | null>

@@ -1,19 +1,19 @@
 import { type Data, NOTHING, type SourceRecord } from '@millrace/connect'
 import { restoreHeader, type StoredHeader } from '../stored-headers.ts'
 
-/** What the files have of a record. */
+/** The parts of a record that are stored in files. */
 export type StoredRecord = Pick<SourceRecord, 'value' | 'key' | 'headers'>
 
 type Part = () => Data | null
 type Values = AsyncIterable<Part>
 
-/** The keys and headers of the same records, where the sink has stored them. */
+/** The keys and headers that belong to a value object, if the sink stored them. */
 export interface SidecarValues {
   readonly keys: Values | null
   readonly headers: Values | null
 }
 
-/** The records of an object of the sink, from the object itself and those beside it. */
+/** Reassembles records from a value object and its key and header objects. */
 export async function* readRecords(
   values: Values,
   { keys, headers }: SidecarValues,
@@ -43,12 +43,12 @@ export async function* readRecords(
 async function readNext(parts: AsyncIterator<Part> | undefined, what: string): Promise<Part | null> {
   if (parts === undefined) return null
   const { value, done } = await parts.next()
-  // The sink replaces objects after a crash, one after the other.
+  // The counts can differ briefly, because after a crash the sink replaces these objects one at a time.
   if (done === true) throw new Error(`the object with its ${what} has fewer records`)
   return value
 }
 
-/** The keys or headers of a Parquet file, which has each in a struct with a single field. */
+/** Unwraps the keys or headers of a Parquet file, which stores each in a single-field struct. */
 export async function* unwrapAll(values: Values): Values {
   for await (const value of values) yield () => unwrap(value())
 }

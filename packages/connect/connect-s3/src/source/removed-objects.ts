@@ -6,7 +6,7 @@ import { keyPrefix, isInShard, type Shard } from './object-list.ts'
 export class RemovedObjects {
   private readonly context: SourceContext<SourceConfig>
   private readonly isOwn: (key: string) => boolean
-  /** Those that the last scan has not found. */
+  /** The keys of the objects that the last scan did not find. */
   private missing: ReadonlySet<string> = new Set()
 
   constructor(context: SourceContext<SourceConfig>, share: Shard) {
@@ -17,7 +17,8 @@ export class RemovedObjects {
   }
 
   /**
-   * An object is gone when two scans in a row have missed it. After a mistake with a bucket that is corrected soon, the connector need not read everything again.
+   * Returns offset removals for the objects missing from two consecutive scans. Waiting for a second scan avoids
+   * rereading everything after a brief mistake with the bucket.
    */
   async after(search: ReadonlySet<string>): Promise<readonly SourceRemoval[]> {
     const { 's3.bucket.name': bucket } = this.context.config

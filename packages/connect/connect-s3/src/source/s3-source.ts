@@ -21,10 +21,10 @@ import type { ObjectOffset, OpenObject } from './open-object.ts'
 import type { StoredRecord } from './record-reader.ts'
 import { RemovedObjects } from './removed-objects.ts'
 
-/** The task setting that specifies its share, as NUMBER/COUNT. */
+/** The task setting that assigns its share of the objects, as NUMBER/COUNT. */
 const SHARE = 'task.share'
 
-/** Reads what the S3 sink has written back into topics, and other files of S3. */
+/** Reads S3 objects into topics: backups written by the S3 sink, or arbitrary files. */
 export const s3Source: SourceConnector<typeof SOURCE_CONFIG> = {
   kind: 'source',
   name: 's3-source',
@@ -46,11 +46,13 @@ export const s3Source: SourceConnector<typeof SOURCE_CONFIG> = {
   createTask: () => new S3SourceTask(),
 }
 
-/** Restoring takes hours, and each attempt costs a request. */
+/**
+ * The retry interval for archived objects. It is long because restoring takes hours and each attempt costs a request.
+ */
 const ARCHIVE_MS = 600_000
 /** A batch is complete when its records reach this size, whatever their number. */
 const MAX_BATCH_BYTES = 16 * 2 ** 20
-/** More objects than these are read one after the other, even if their records interleave. */
+/** The maximum number of open objects. Further objects wait their turn, even if their records interleave. */
 const MAX_OPEN = 16
 
 class S3SourceTask implements SourceTask<SourceConfig> {
@@ -60,16 +62,19 @@ class S3SourceTask implements SourceTask<SourceConfig> {
   private removed!: RemovedObjects
   private share: Shard = { number: 0, count: 1 }
   private queue: FoundObject[] = []
-  /** The first ones of the queue, of one partition. There are several while their records interleave. */
+  /**
+   * The open objects: the first entries of the queue, all from one partition. Several are open if their records
+   * interleave.
+   */
   private open: OpenObject[] = []
-  /** What an error is about. */
+  /** The object that is being read, for error handling. */
   private reading: FoundObject | undefined
   private removals: readonly SourceRemoval[] = []
   /** The offsets that were returned and are not committed yet. */
   private readonly read = new Map<string, ObjectOffset>()
   private nextSearchMs = 0
   private hasWarnedOfTombstones = false
-  /** When archived objects are retried. */
+  /** When to retry each archived object. */
   private readonly archived = new Map<string, number>()
   /** The error that ended the last batch early. */
   private problem: { readonly error: unknown } | null = null
@@ -132,7 +137,7 @@ class S3SourceTask implements SourceTask<SourceConfig> {
     this.open.push(await this.files.open(object, await this.readOffset(object.key)))
   }
 
-  /** The objects that are not read completely, in their order. */
+  /** Scans the bucket, and returns the objects that are not fully read, in reading order. */
   private async search(): Promise<FoundObject[]> {
     const found: FoundObject[] = []
     const keys = new Set<string>()
@@ -148,7 +153,10 @@ class S3SourceTask implements SourceTask<SourceConfig> {
     return sortObjects(found)
   }
 
-  /** These objects do not have the positions of their tombstones, and one in a wrong position would delete a later value. */
+  /**
+   * Warns that tombstones in a separate directory are not restored. Their offsets are unknown, and a misplaced
+   * tombstone would delete a later value.
+   */
   private warnOfTombstones(keys: ReadonlySet<string>): void {
     const { mode, 'directory.delim': slash } = this.context.config
     if (mode === 'GENERIC' || this.hasWarnedOfTombstones) return
@@ -170,7 +178,7 @@ class S3SourceTask implements SourceTask<SourceConfig> {
     return { bucket: this.context.config['s3.bucket.name'], key }
   }
 
-  /** The next records. Those before an error are returned, too. */
+  /** Reads the next batch. If an error occurs, the records before it are still returned. */
   private async batch(): Promise<readonly (SourceRecord | SourcePosition)[]> {
     const { 'record.batch.max.size': max } = this.context.config
     const batch: (SourceRecord | SourcePosition)[] = []
@@ -227,7 +235,7 @@ class S3SourceTask implements SourceTask<SourceConfig> {
     }
   }
 
-  /** Null for a row that yields no record, and for a corrupt record that is skipped. */
+  /** Decodes a record. Returns null for a row that yields no record, or a corrupt record that is skipped. */
   private tryDecode(decode: () => StoredRecord | null, open: OpenObject): StoredRecord | null {
     const { key } = open.found
     try {
@@ -261,7 +269,7 @@ class S3SourceTask implements SourceTask<SourceConfig> {
     await Promise.all(open.map((one) => one.close()))
   }
 
-  /** The objects are reopened after a network failure. */
+  /** Handles an error from reading an object. After a network failure, the objects are reopened. */
   private async handleFailure(error: unknown): Promise<readonly SourcePosition[]> {
     const { reading: object } = this
     const reached = this.open.find(({ found }) => found === object)?.sourceOffset({ complete: true })
@@ -274,12 +282,12 @@ class S3SourceTask implements SourceTask<SourceConfig> {
         })
       if (!isGone(error) || object === undefined)
         throw new Error(`S3 rejected a request: ${describeError(error)}`, { cause: error })
-      // The next scan finds what has replaced it.
+      // If the object was replaced, the next scan finds the new version.
       this.context.log.info({ key: object.key }, 'object was deleted or replaced while it was read')
       this.close(object)
       return []
     }
-    // An object has any number of records, so `errors.tolerance` alone does not skip it.
+    // Skipping a whole object can lose many records, so `errors.tolerance` alone does not allow it.
     if (this.failureMode !== 'warn' || object === undefined) throw withObjectName(error, object)
     const sourceOffset = reached ?? { etag: object.etag, record: 0, complete: true }
     const position = { sourcePartition: this.toSourcePartition(object.key), sourceOffset }
@@ -290,7 +298,7 @@ class S3SourceTask implements SourceTask<SourceConfig> {
     return [position]
   }
 
-  /** The object is not marked as read, because it can be restored later. */
+  /** Skips an archived object without marking it as read, because it may be restored later. */
   private skipArchived(object: FoundObject): readonly SourcePosition[] {
     const problem = `${object.key} is in an archival storage class, such as GLACIER`
     if (this.failureMode !== 'warn')
@@ -312,14 +320,14 @@ function estimateSize(value: unknown): number {
   return size
 }
 
-/** Whether an object has a record before the next one of an object that is read. */
+/** Whether an unopened object starts before the next record of an open object. */
 function beginsBefore({ origin }: FoundObject, { found, offset }: OpenObject): boolean {
   const before = found.origin
   if (origin === null || before === null || origin.offset >= offset) return false
   return origin.topic === before.topic && origin.partition === before.partition && origin.mark === before.mark
 }
 
-/** Other errors come from the content of an object. */
+/** Whether an error comes from S3 or the network, rather than from an object's content. */
 function isNetworkError(error: unknown): boolean {
   const { $metadata, code, name } = error as { $metadata?: object; code?: string; name?: string }
   return $metadata !== undefined || name === 'TimeoutError' || /^(E[A-Z]+|ERR_STREAM_PREMATURE_CLOSE)$/.test(code ?? '')

@@ -114,7 +114,7 @@ const EXTENSIONS: Readonly<Record<string, Reader>> = {
   txt: readBytes,
 }
 
-/** Chooses by the format, such as `format.class`, or else by the file extension. Throws if neither identifies one. */
+/** Chooses a reader by the configured format, or else by the file extension. Throws if neither is recognized. */
 export function chooseReader(format: string | null, key: string): Reader {
   const given = format?.split('.').at(-1)
   const reader = given === undefined ? EXTENSIONS[fileExtension(key)] : READERS[given]
@@ -122,7 +122,7 @@ export function chooseReader(format: string | null, key: string): Reader {
   return reader
 }
 
-/** The separator that the setting names; null if it names none. */
+/** Parses the CSV separator setting. Returns null if it is unset. */
 export function parseSeparator(text: string | null): string | null {
   if (text === null || text === '') return null
   if (/^(?:tab|\\t)$/i.test(text)) return '\t'

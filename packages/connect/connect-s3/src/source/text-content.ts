@@ -7,7 +7,7 @@ import type { ObjectFile } from './reader.ts'
 
 type Chunks = AsyncIterable<Buffer>
 
-/** The magic numbers of compressed files, whatever their names. */
+/** The magic numbers that identify compressed files, regardless of their names. */
 const COMPRESSIONS: readonly (readonly [start: string, create: () => Transform])[] = [
   ['1f8b08', createGunzip],
   ['28b52ffd', createZstdDecompress],
@@ -24,7 +24,7 @@ const MAX_PREFIX_BYTES = 10
 const NEWLINE = 0x0a
 const RETURN = 0x0d
 
-/** The first bytes of a content, and all that follows. */
+/** The first bytes of a stream, and the rest of it. */
 export interface Peeked {
   readonly start: Buffer
   readonly rest: Chunks
@@ -39,7 +39,7 @@ export async function peek(content: Chunks, isEnough: (start: Buffer) => boolean
     if (done === true) break
     start = start.length === 0 ? value : Buffer.concat([start, value])
   }
-  // As an iterable it also aborts the request if the object is not read to its end.
+  // Expose the original iterator, so that stopping early still aborts the request.
   return { start, rest: { [Symbol.asyncIterator]: () => chunks } }
 }
 
@@ -49,8 +49,9 @@ export async function* rejoin({ start, rest }: Peeked): AsyncGenerator<Buffer> {
 }
 
 /**
- * The decompressed content; the first bytes identify the compression. Some applications compress files again on upload. What the sink has compressed is
- * decompressed once, because the first record in it can be anything.
+ * Returns the decompressed content, detecting compression by magic number. It repeats this, because some applications
+ * compress files again on upload. Sink objects are decompressed only once, since their first record could look like a
+ * magic number.
  */
 export async function readContent(file: ObjectFile): Promise<Chunks> {
   let content: Chunks = await file.stream()
@@ -75,8 +76,8 @@ async function detectDecompressor({ start, rest }: Peeked): Promise<(() => Trans
 }
 
 /**
- * The content as text in UTF-8. It is in the encoding of the settings, or else in UTF-16 or UTF-8. Lines that are
- * not are read as Windows-1252, as Excel saves them.
+ * Returns the content as UTF-8 text. It uses the configured encoding, or else detects UTF-16 or UTF-8. Lines that are
+ * not valid UTF-8 are read as Windows-1252, which Excel writes.
  */
 export async function readText(file: ObjectFile): Promise<Chunks> {
   const peeked = await peek(await readContent(file), ({ length }) => length >= 4)
@@ -102,7 +103,7 @@ async function* transcode(chunks: Chunks, encoding: string, { limits }: ObjectFi
   yield decode()
 }
 
-/** Where the last line that ends in a chunk does; 0 if none does. */
+/** Returns the position after a chunk's last line break, or 0 if it has none. */
 function endOfLines(chunk: Buffer): number {
   return Math.max(chunk.lastIndexOf(NEWLINE), chunk.lastIndexOf(RETURN)) + 1
 }

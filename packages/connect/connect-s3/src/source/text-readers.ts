@@ -12,7 +12,7 @@ const NEWLINE = 0x0a
 const RETURN = 0x0d
 const PIECE_BYTES = 64 * 1024
 
-/** A record for each line of JSON that is not empty. */
+/** Reads each non-empty line of JSON as a record. */
 export const readJson: Reader = async function* (file) {
   let isFirst = true
   for await (const line of splitLines(await readText(file), file.limits)) {
@@ -28,13 +28,16 @@ export const readJson: Reader = async function* (file) {
   }
 }
 
-/** A record for each line, with its bytes as they are. Those that the sink has written may begin as a compressed file does. */
+/**
+ * Reads each line as raw bytes. A sink object is decompressed only if its name says so, because its first record may
+ * look like a compressed file.
+ */
 export const readBytes: Reader = async function* (file) {
   const content = file.isOfSink && !isNamedCompressed(file.key) ? await file.stream() : await readContent(file)
   for await (const line of splitLines(content, file.limits)) yield () => ({ schema: BYTES, value: Buffer.from(line) })
 }
 
-/** A struct of strings for each row. The first row has the names of the fields. */
+/** Reads each CSV row as a struct of strings. The first row gives the field names. */
 export const readCsv: Reader = async function* (file) {
   const { start, rest } = await peek(await readText(file), hasHeader)
   const { hasSpaces, skippedBytes, ...form } = detectDialect(
@@ -70,7 +73,9 @@ interface CsvRow {
   readonly info: { readonly lines: number }
 }
 
-/** The parser accepts any number of fields in a row, so they are counted before it gets more. */
+/**
+ * Feeds the parser in pieces and checks the field count in between, because the parser has no limit on fields per row.
+ */
 async function* inPieces(content: AsyncIterable<Buffer>, parser: Parser, limits: Limits): AsyncGenerator<Buffer> {
   const { state } = parser as unknown as { readonly state: { readonly record: readonly string[] } }
   for await (const chunk of content)
@@ -84,7 +89,7 @@ async function* readRows(rows: AsyncIterable<unknown>, limits: Limits): AsyncGen
   try {
     yield* rows as AsyncIterable<CsvRow>
   } catch (error) {
-    // A quotation mark that is never closed makes a whole file one row.
+    // This can be caused by an unclosed quote, which turns the whole file into one row.
     if ((error as NodeJS.ErrnoException).code === 'CSV_MAX_RECORD_SIZE')
       checkLimit(limits, 'record.max.bytes', Infinity, 'a row has more bytes than')
     throw error

@@ -1,4 +1,4 @@
-/** A value that the pages of Parquet need, or undefined for any other. */
+/** A Thrift value of a type that Parquet page headers need. Other types are read as undefined. */
 type Value = number | boolean | Fields | undefined
 export type Fields = ReadonlyMap<number, Value>
 
@@ -16,8 +16,8 @@ const MAX_LONG_BYTES = 10
 const MAX_DEPTH = 100
 
 /**
- * Reads Thrift's compact protocol as hyparquet does, but keeps no lists. hyparquet reserves memory for as many elements as a list claims to have. So
- * structures are read with this class first, which throws if the file has fewer.
+ * Reads Thrift's compact protocol as hyparquet does, but without storing lists. hyparquet preallocates each list at its
+ * declared length, so this reader runs first, and throws if the file has fewer elements.
  */
 export class ThriftReader {
   private readonly bytes: Uint8Array

@@ -1,4 +1,6 @@
-// Records what a release writes for the sample: node record-release.ts DIRECTORY RELEASE. The directory has its packages connect and connect-s3.
+// Records what a release writes for the sample data. DIRECTORY must contain that release's connect and connect-s3
+// packages.
+// Usage: node record-release.ts DIRECTORY RELEASE
 import { writeFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
@@ -9,15 +11,15 @@ import { startTestRegistry } from '../../../connect/test/converters/test-registr
 import type * as S3 from '../../src/index.ts'
 import { SAMPLE } from '../sample.ts'
 
-/** Bytes are in Base64. */
+/** The recorded output of a release, with bytes in Base64. */
 export interface Recording {
-  /** The offsets are those of a source that has read the first record. */
+  /** The sink's objects in each format, with the offsets of a source that has read the first record. */
   readonly backups: {
     readonly format: string
     readonly objects: Record<string, string>
     readonly offsets: readonly Connect.SourcePosition[]
   }[]
-  /** The schema has the ID 1. */
+  /** The record that each converter wrote, with its registry schema, which has ID 1. */
   readonly topics: { readonly converter: string; readonly schema: object | null; readonly record: string }[]
 }
 

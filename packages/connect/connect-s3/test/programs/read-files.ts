@@ -1,4 +1,4 @@
-// Reads files as the source does, with the limits that it has without settings. Prints a line for each: how many records there were, and the error.
+// Reads files as the source does, with the default limits. Prints each file's record count and error.
 import { createReadStream, existsSync, openAsBlob, readFileSync, statSync } from 'node:fs'
 import { chooseReader } from '../../src/source/source-config.ts'
 import { LIMIT_KEYS, type Limits } from '../../src/source/limits.ts'
@@ -23,7 +23,7 @@ async function fileAt(path: string): Promise<ObjectFile> {
 
 const STATUS = '/proc/self/status'
 
-/** The most memory that the process had. On Linux `maxRSS` is also that of the process that has started it. */
+/** Returns the peak memory of this process. On Linux it avoids `maxRSS`, which includes the parent process's peak. */
 function maxKilobytes(): number {
   if (!existsSync(STATUS)) return process.resourceUsage().maxRSS
   return Number(/^VmHWM:\s*(\d+)/m.exec(readFileSync(STATUS, 'utf8'))?.[1])

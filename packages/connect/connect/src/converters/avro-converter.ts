@@ -43,7 +43,7 @@ export function avroConverter(
   const newFormat = async (schema: Schema, topic: string): Promise<Format<unknown>> => {
     const avro = toAvroSchema(schema)
     const chosen = await ids.configuredSchema(ids.subject(topic, recordName(avro)))
-    // The registry client takes a string for the text of a schema, but the name of a primitive type is a JSON string.
+    // The registry client treats a string as the schema's JSON text, so a primitive type name must be quoted.
     const own = typeof avro === 'string' ? JSON.stringify(avro) : (avro as object)
     if (chosen === null) return registry.avro({ schema: own, register, ...options })
     checkFields(schema, await schemaOf(chosen.id), avroFieldNames)
@@ -68,7 +68,7 @@ export function avroConverter(
   }
 }
 
-/** The full name of a record, by which its subject may be named. Other types have none. */
+/** Returns an Avro record's full name, for subject naming. Null for types without a name. */
 function recordName(avro: AvroSchema): string | null {
   return typeof avro === 'object' && 'name' in avro ? (avro.name ?? null) : null
 }
@@ -89,7 +89,7 @@ async function fetchSchema(registry: SchemaRegistry, id: SchemaKey): Promise<Sch
 
 const JSON_TEXT: Schema = Object.freeze({ type: 'string', name: 'io.confluent.connect.avro.Json' })
 
-/** The value for avsc of a connector's value. Avro's values are those of connectors, except maps. */
+/** Converts a Connect value for avsc. The two representations differ only for maps. */
 export function toAvro(schema: Schema, given: unknown, nullOptions: NullOptions): unknown {
   const value = orDefault(schema, given, nullOptions)
   if (value === null || value === undefined) return null
@@ -116,7 +116,7 @@ export function toAvro(schema: Schema, given: unknown, nullOptions: NullOptions)
   return converted.map(([key, one]) => ({ key, value: one }))
 }
 
-/** The connector's value of a value that avsc has read. */
+/** Converts a value that avsc has decoded to a Connect value. */
 export function fromAvro(schema: Schema, value: unknown): unknown {
   if (value === null || value === undefined) return null
   if (schema.type === 'array') return (value as unknown[]).map((one) => fromAvro(schema.values as Schema, one))

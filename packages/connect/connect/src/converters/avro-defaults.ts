@@ -4,7 +4,10 @@ import { isUnionSchema } from './avro-unions.ts'
 import { DataError } from './data-error.ts'
 import { decodeValue } from './json-values.ts'
 
-/** Omits a default that the connector's schema cannot hold, such as that of a recursive record. */
+/**
+ * Adds an Avro default to a schema. The default is dropped if the schema cannot represent it, as for a recursive
+ * record.
+ */
 export function withDefault(schema: Schema, json: unknown): Schema {
   if (json === undefined || json === null) return schema
   const unquoted = typeof json === 'string' && schema.type.startsWith('float') ? Number.parseFloat(json) : json
@@ -21,7 +24,7 @@ function defaultValue(schema: Schema, json: unknown): unknown {
   if (json === null || json === undefined) return decodeValue(schema, json)
   const { type, fields = [], keys, values } = schema
   const [first] = fields
-  // The default of a union is one of its first type.
+  // A union's default is a value of its first type.
   if (isUnionSchema(schema) && first !== undefined) return { [first.name]: defaultValue(first.schema, json) }
   const part = (own: Schema | undefined, one: unknown): unknown => defaultValue(own as Schema, one)
   if (Array.isArray(json)) {

@@ -1,5 +1,6 @@
-// Earlier releases wrote the default of a struct, array or map as JsonConverter does, with bytes and decimals in Base64. Such a text is also a valid
-// default in Avro, with another meaning. So a field is marked wherever the two forms differ, and a converter's field without the mark has the earlier form.
+// Earlier releases wrote struct, array and map defaults in JsonConverter's format, with bytes and decimals in Base64.
+// That is also a valid Avro default, but with a different meaning. So fields now get a marker wherever the two formats
+// differ, and an unmarked field written by a converter is read in the legacy format.
 import { isDeepStrictEqual } from 'node:util'
 import type { Schema } from '../schema.ts'
 import { DataError } from './data-error.ts'
@@ -8,19 +9,22 @@ import { decodeValue, encodeValue } from './json-values.ts'
 
 const FORMAT = 'millrace.default.format'
 
-/** The properties that a field needs besides `json`, which is the default of `schema` as Avro specifies it. */
+/** Returns the marker property for a field if `json`, its default in Avro's format, differs from the legacy format. */
 export function defaultMark(schema: Schema, json: unknown): object {
   return isContainer(schema) && !isLegacyForm(schema, schema.default, json) ? { [FORMAT]: 'avro' } : {}
 }
 
-/** The schema with the default of a field that a converter has written. Null if that default is not in the earlier form. */
+/**
+ * Returns the schema with the field's default decoded in the legacy format, or null if the default is not in that
+ * format.
+ */
 export function withLegacyDefault(
   schema: Schema,
   field: { readonly type: unknown; readonly default?: unknown },
 ): Schema | null {
   const { type, default: json = null } = field
   if (json === null || !isContainer(schema) || FORMAT in field) return null
-  // Only Confluent's converter repeats the default in the type.
+  // Only Confluent's converter writes `connect.default`, so such a field is never in the legacy format.
   if ([type].flat().some((one) => Object.hasOwn(one as object, 'connect.default'))) return null
   const value = unlessInvalid(() => decodeValue(schema, json))
   return value !== null && isLegacyForm(schema, value, json) ? Object.freeze({ ...schema, default: value }) : null
@@ -36,7 +40,10 @@ function isLegacyForm(schema: Schema, value: unknown, json: unknown): boolean {
   return legacy !== null && isDeepStrictEqual(parseWithoutNulls(legacy), parseWithoutNulls(given))
 }
 
-/** The earlier form kept field names that Avro does not allow, so a null may have another name than in the schema. */
+/**
+ * Parses JSON, dropping null fields. Their names may not match the schema, because the legacy format kept names that
+ * Avro does not allow.
+ */
 function parseWithoutNulls(text: string): unknown {
   return JSON.parse(text, (_, one: unknown) => one ?? undefined)
 }

@@ -3,7 +3,7 @@ import type { Field } from '../schema.ts'
 
 const known = new WeakMap<readonly Field[], readonly string[]>()
 
-/** The names that the fields of a struct have in Avro, which differ from each other. */
+/** Returns valid, unique Avro names for a struct's fields. */
 export function avroFieldNames(fields: readonly Field[]): readonly string[] {
   return getOrInsert(known, fields, () => uniqueNames(fields.map(({ name }) => name)))
 }
@@ -21,14 +21,14 @@ function uniqueNames(names: readonly string[]): readonly string[] {
   })
 }
 
-/** The name of a type. Dots divide its namespace. */
+/** Returns a valid Avro type name, keeping the dots of its namespace. */
 export function avroTypeName(name: string): string {
   return name.split('.').map(sanitizeName).join('.')
 }
 
 /**
- * Avro's names have only letters without accents, digits and underscores, and do not begin with a digit. Other characters are replaced as Confluent's
- * converter does it with `scrub.invalid.names=true`.
+ * Avro names may contain only ASCII letters, digits and underscores, and must not start with a digit. Other characters
+ * are replaced as in Confluent's converter with `scrub.invalid.names=true`.
  */
 function sanitizeName(name: string): string {
   const valid = name.replaceAll(/\W/gu, (character) =>

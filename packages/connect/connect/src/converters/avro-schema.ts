@@ -72,27 +72,30 @@ const LOGICAL: Readonly<Record<string, string>> = {
   [TIME]: 'time-millis',
   [TIMESTAMP]: 'timestamp-millis',
 }
-/** The digits of a decimal, unless its column has more. */
+/** The precision of a decimal, unless its column needs more digits. */
 const DEFAULT_PRECISION = 64
 const DEFAULT_RECORD_NAME = 'io.confluent.connect.avro.ConnectDefault'
-/** The record of a map whose keys are not strings: Avro's maps have only string keys. */
+/** The record type for map entries with non-string keys, which Avro's own maps do not support. */
 const MAP_ENTRY = 'io.confluent.connect.avro.MapEntry'
 
 interface NamingContext {
   readonly fields: (fields: readonly Field[]) => readonly string[]
   readonly type: (name: string) => string
-  /** The records that the schema has already, by their full names. */
+  /** The record types already defined in the schema, by full name. */
   readonly used: Map<string, Schema>
   /** How many anonymous types the schema has. */
   readonly nameless: Map<string, number>
-  /** The namespace around the current type. */
+  /** The namespace that encloses the current type. */
   readonly namespace: string
 }
 
 const VALID = { fields: avroFieldNames, type: avroTypeName }
 const OWN: typeof VALID = { fields: (fields) => fields.map(({ name }) => name), type: (name) => name }
 
-/** Avro's schema for a schema of a connector. `keepsNames` leaves names as they are that Avro does not allow: for a description that only has Avro's form. */
+/**
+ * Converts a Connect schema to an Avro schema. `keepsNames` preserves names that are invalid in Avro, for schemas that
+ * only describe data in another format.
+ */
 export function toAvroSchema(schema: Schema, { keepsNames = false } = {}): AvroSchema {
   return optionalAvro(schema, { ...(keepsNames ? OWN : VALID), used: new Map(), nameless: new Map(), namespace: '' })
 }
@@ -104,7 +107,8 @@ function optionalAvro(schema: Schema, names: NamingContext): AvroSchema {
 
 function plainAvro(schema: Schema, names: NamingContext): AvroSchema {
   if (isUnionSchema(schema)) {
-    // Each union has other fields, so they cannot share a type, and by the name readers would take the struct for a union again.
+    // Drop the union's name. Different unions cannot share one record type, and readers would mistake the named struct
+    // for an Avro union.
     const { name: _, ...struct } = schema
     return plainAvro(struct, names)
   }
@@ -127,7 +131,7 @@ function plainAvro(schema: Schema, names: NamingContext): AvroSchema {
   return Object.keys(more).length === 0 ? TO_AVRO[type] : { type: TO_AVRO[type], ...more }
 }
 
-/** Avro has no negative scale. Numbers that end with zeros are written with them. */
+/** Avro has no negative scales, so such decimals are written with scale 0. */
 function withAvroScale(schema: Schema): Schema {
   const isNegative = schema.name === DECIMAL && Number(schema.parameters?.['scale']) < 0
   return isNegative ? { ...schema, parameters: { ...schema.parameters, scale: '0' } } : schema
@@ -136,7 +140,7 @@ function withAvroScale(schema: Schema): Schema {
 function toAvroRecord(schema: Schema, more: object, names: NamingContext): AvroSchema {
   const name = recordName(schema, names)
   const full = fullName(name, names.namespace)
-  // The second use of a type is its name.
+  // A type that is already defined is referenced by name.
   if (names.used.has(full)) return name
   names.used.set(full, schema)
   const inner = { ...names, namespace: namespace(full) }
@@ -146,7 +150,10 @@ function toAvroRecord(schema: Schema, more: object, names: NamingContext): AvroS
   return { type: 'record', name, fields: avro, ...more }
 }
 
-/** Structs share a record only if they have the same name and fields. As for anonymous types in Confluent's converter, the name of a second one ends with 2. */
+/**
+ * Chooses the Avro record name for a struct. Structs share a record only if their names and fields match. Otherwise a
+ * number is appended, starting at 2, as Confluent's converter does for anonymous types.
+ */
 function recordName(schema: Schema, names: NamingContext): string {
   const given = names.type(schema.name ?? DEFAULT_RECORD_NAME)
   if (given === DEFAULT_RECORD_NAME || given === MAP_ENTRY) return uniqueName(given, names)
@@ -158,7 +165,7 @@ function recordName(schema: Schema, names: NamingContext): string {
   }
 }
 
-/** Anonymous types never share a record. */
+/** Returns an unused record name, because anonymous types never share a record. */
 function uniqueName(name: string, { used, nameless }: NamingContext): string {
   let count = (nameless.get(name) ?? 0) + 1
   while (used.has(count === 1 ? name : `${name}${count}`)) count++
@@ -168,7 +175,7 @@ function uniqueName(name: string, { used, nameless }: NamingContext): string {
 
 const PRIMITIVE_NAME = /^(?:null|boolean|int|long|float|double|bytes|string)$/
 
-/** What determines how the values of a type are written and read. */
+/** Returns the parts of a schema that affect how its values are encoded. */
 function layout({ type, name, parameters, fields, keys, values }: Schema): unknown {
   const part = (schema?: Schema): unknown =>
     schema && [layout(schema), schema.optional === true, schema.default ?? null]
@@ -192,16 +199,16 @@ function isFreeName(name: string | undefined, of: string): boolean {
 
 function fieldType(schema: Schema, names: NamingContext): { readonly type: AvroSchema; readonly default?: unknown } {
   const { default: given, optional } = schema
-  // That of a union has a value in an optional field, where Avro allows only null.
+  // Omit a union's default. It sets an optional field, and Avro allows only null there in a default.
   if (given === undefined || given === null || isUnionSchema(schema))
     return { type: optionalAvro(schema, names), ...(optional === true && { default: null }) }
-  // The default must belong to the first type of a union.
+  // Put null last, because Avro requires the default to match a union's first type.
   const avro = plainAvro(schema, names)
   const json = defaultJson(schema, given, names)
   return { type: optional === true ? [avro, 'null'] : avro, default: json, ...defaultMark(schema, json) }
 }
 
-/** Avro writes bytes as a string with one character per byte, at any depth of a default. */
+/** Converts a default to Avro's JSON form, in which bytes at any depth are strings with one character per byte. */
 function defaultJson(schema: Schema, value: unknown, names: NamingContext): unknown {
   if (value === null || value === undefined) return null
   const { type, fields = [], keys, values } = schema
@@ -246,17 +253,21 @@ interface NamedTypes {
   readonly parsed: KnownTypes
 }
 
-/** The parsed types that belong to each caller's `known`, which a schema shares with its references. */
+/** The parsed Avro types for each `known` map. A schema shares that map with the schemas it references. */
 const parsedTypes = new WeakMap<object, KnownTypes>()
 
-/** The schema of a connector for one of Avro. `known` has the named types that were seen, by their full names; `space` is the namespace around this one. */
+/**
+ * Converts an Avro schema to a Connect schema. `known` holds the named types seen so far, by full name, and `namespace`
+ * is the enclosing namespace.
+ */
 export function fromAvroSchema(avro: AvroSchema, known = new Map<string, Schema>(), namespace = ''): Schema {
   const parsed = getOrInsert(parsedTypes, known, () => new Map<string, never>())
   const text = JSON.stringify(avro, (_, part: unknown) => (part instanceof LongNumber ? parseToWrite(part.text) : part))
   try {
     parseType(parseToWrite(text), parsed)
   } catch (error) {
-    // The description in a Parquet file can have names that Avro does not allow. Its defaults came from a connector's schema.
+    // Tolerate an invalid schema: the one in a Parquet file can have names that Avro forbids. Its defaults came from a
+    // Connect schema, so they need no check.
     if (!(error instanceof InvalidSchema)) throw error
   }
   return connectSchema(avro, { schemas: known, parsed }, namespace)
@@ -274,7 +285,7 @@ function connectSchema(avro: AvroSchema, known: NamedTypes, namespace: string): 
   return unionSchema(types, names, branches.length < avro.length)
 }
 
-/** `long`, `array`, or the full name of a record, an enum or a fixed type. */
+/** Returns a type's name, such as `long` or `array`. Records, enums and fixed types have their full name. */
 function typeName(avro: AvroSchema, namespace: string): string {
   if (typeof avro === 'string')
     return PRIMITIVE_NAME.test(avro) || avro === 'array' || avro === 'map' ? avro : fullName(avro, namespace)
@@ -297,12 +308,12 @@ function namedSchema(name: string, known: NamedTypes, namespace: string): Schema
   return schema
 }
 
-/** A name without a dot belongs to the namespace around it. */
+/** Qualifies a name with the enclosing namespace, unless it already contains a dot. */
 function fullName(name: string, namespace: string): string {
   return namespace === '' || name.includes('.') ? name : `${namespace}.${name}`
 }
 
-/** The name that a type gives itself, without the namespace around it. */
+/** Returns a type's declared name and namespace, without inheriting the enclosing namespace. */
 function ownName({ name, namespace = '' }: AvroType): string | undefined {
   return name === undefined ? undefined : fullName(name, namespace)
 }
@@ -325,7 +336,7 @@ function schemaOfType(avro: AvroType, known: NamedTypes, namespace: string): Sch
     return schema
   }
   if (type === 'bytes') return bytesSchema(avro)
-  // A logical type that does not fit its type is ignored.
+  // Ignore a logical type that does not match its underlying type.
   const logical = Object.keys(LOGICAL).find(
     (one) => one !== DECIMAL && LOGICAL[one] === logicalType && /^(?:int|long)$/.test(type),
   )
@@ -337,7 +348,7 @@ function bytesSchema({ logicalType, scale = 0 }: AvroType): Schema {
   return { type: 'bytes', name: DECIMAL, version: 1, parameters: { scale: String(scale) } }
 }
 
-/** A list of keys with their values is a map. */
+/** Returns the schema for an Avro array. An array of map entry records becomes a map. */
 function listSchema(item: Schema): Schema {
   const [keys, values] = item.fields ?? []
   if (!isFreeName(item.name, MAP_ENTRY) || keys === undefined || values === undefined)
@@ -347,7 +358,8 @@ function listSchema(item: Schema): Schema {
 
 function recordSchema(avro: AvroType, full: string, known: NamedTypes): Schema {
   const { fields = [] } = avro
-  // A registry omits the namespace of a type inside another of that namespace.
+  // Recognize generated names by their full name, because a registry omits a nested type's namespace if it matches the
+  // enclosing one.
   const name =
     isFreeName(full, DEFAULT_RECORD_NAME) || isFreeName(full, MAP_ENTRY) ? full : (ownName(avro) ?? DEFAULT_RECORD_NAME)
   const enclosingNamespace = namespace(full)

@@ -1,12 +1,21 @@
 import { DECIMAL, type Schema } from '../schema.ts'
 
-/** The name that Confluent's converter gives to a union of several types: a struct with a field for each, of which one has the value. */
+/**
+ * The struct name that Confluent's converter uses for a union. The struct has one field per type, and only one field is
+ * set.
+ */
 const UNION = 'io.confluent.connect.avro.Union'
 
-/** A record inside of itself becomes a string of JSON, because the schemas of connectors cannot be recursive. */
+/**
+ * The schema for a recursive reference. Connect schemas cannot be recursive, so the nested record becomes a JSON
+ * string.
+ */
 export const RECURSIVE: Schema = Object.freeze({ type: 'string', name: 'millrace.avro.Recursive' })
 
-/** `names` are the full names of the types in Avro. A field has the simple name, unless another type has that, too. */
+/**
+ * Builds the struct for a union. Each field gets its type's simple name, or the full name from `names` if that would be
+ * ambiguous.
+ */
 export function unionSchema(types: readonly Schema[], names: readonly string[], optional: boolean): Schema {
   const simple = names.map(simpleName)
   const fields = types.map((type, at) => ({
@@ -20,7 +29,10 @@ export function isUnionSchema({ type, name }: Schema): boolean {
   return type === 'struct' && name === UNION
 }
 
-/** The field with the value, and the value as avsc has it. Where the types are ambiguous, it is wrapped with the name of the type. */
+/**
+ * Finds the union field for a value that avsc has decoded, and unwraps the value. If the types are ambiguous, avsc
+ * wraps it in an object keyed by the type name.
+ */
 export function findUnionMember(
   { fields = [] }: Schema,
   value: unknown,

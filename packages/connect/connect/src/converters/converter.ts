@@ -1,12 +1,12 @@
 import type { RecordHeader } from '@millrace/client'
 import type { Data } from '../record.ts'
 
-/** What a converter makes of a key, a value or a header. Null is a tombstone, or no key. */
+/** A serialized key, value or header. Null means a tombstone or a missing key. */
 export type Encoded = string | Uint8Array | null
 
-/** Turns keys, values or headers of a connector into the bytes of a topic, and back. Throws `DataError` for what it cannot convert. */
+/** Converts keys, values or headers between Connect data and the bytes in a topic. Throws `DataError` if it cannot. */
 export interface Converter {
   encode(topic: string, data: Data): Encoded | Promise<Encoded>
-  /** `headers` are those of the record, for a key or a value. One of them may name its schema. */
+  /** Decodes bytes. For a key or value, `headers` are the record's headers, which may identify the schema. */
   decode(topic: string, bytes: Uint8Array | null, headers?: readonly RecordHeader[]): Data | Promise<Data>
 }

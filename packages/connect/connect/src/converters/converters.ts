@@ -14,7 +14,7 @@ import { bytesConverter, numberConverter, stringConverter } from './simple-conve
 
 export type ConvertedPart = 'key' | 'value' | 'header'
 
-/** A converter as a configuration names it. */
+/** A converter class that a configuration can name. */
 export interface ConverterClass {
   /** The fully qualified name of the Java class. */
   readonly name: string
@@ -72,12 +72,15 @@ export const CONVERTER_CLASSES: readonly ConverterClass[] = [
   ),
 ]
 
-/** A class by its fully qualified or simple name. */
+/** Finds a converter class by its fully qualified or simple name. */
 export function findConverter(name: string): ConverterClass | null {
   return CONVERTER_CLASSES.find((one) => one.name === name || one.name.endsWith(`.${name}`)) ?? null
 }
 
-/** `key.converter` and the settings after it, without that prefix. Those of the connector replace those of the worker altogether. */
+/**
+ * Returns a converter's class and its settings without their prefix, such as `key.converter.`. A connector's converter
+ * settings replace the worker's entirely.
+ */
 export function converterSettings(
   part: ConvertedPart,
   connector: Properties,
@@ -95,7 +98,7 @@ export function converterSettings(
   }
 }
 
-/** The converter that the settings describe. `registry` has what they inherit from the connection to the cluster. */
+/** Creates the configured converter. `registry` holds the options that it inherits from the cluster connection. */
 export function converterOf(
   part: ConvertedPart,
   connector: Properties,
@@ -117,7 +120,10 @@ export function converterOf(
   }
 }
 
-/** A null is written as null in every format. With bytes for it, compaction would keep a deleted key, and a registry would get a schema for it. */
+/**
+ * Wraps a converter so that null is always written as null. Otherwise compaction would keep deleted keys, and a schema
+ * would be registered for them.
+ */
 function preservingNull(converter: Converter): Converter {
   return {
     encode: (topic, data) => (isNull(data) ? null : converter.encode(topic, data)),

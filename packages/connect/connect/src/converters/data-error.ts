@@ -3,12 +3,12 @@ export class DataError extends Error {
   override readonly name = 'DataError'
 }
 
-/** The error to throw for a field in which `error` was thrown: a `DataError` names the field. */
+/** Adds a field's name to a `DataError`. Other errors are returned unchanged. */
 export function withFieldName(name: string, error: unknown): unknown {
   return error instanceof DataError ? new DataError(`field "${name}": ${error.message}`) : error
 }
 
-/** The beginning of a value, for a message. */
+/** Returns a short preview of a value, for error messages. */
 export function describeValue(value: unknown): string {
   if (value instanceof Uint8Array) return `${value.length} bytes`
   if (typeof value === 'object' && value !== null) return Array.isArray(value) ? 'a list' : 'an object'

@@ -2,7 +2,10 @@ import { decimal } from '@millrace/base'
 import { DECIMAL, type Schema } from '../schema.ts'
 import { DataError } from './data-error.ts'
 
-/** PostgreSQL, whose numbers are the longest, has at most 131,072 digits before the point. */
+/**
+ * The maximum number of digits in a decimal. It is based on PostgreSQL, which has the largest limit: 131,072 digits
+ * before the point.
+ */
 const MAX_DIGITS = 131_072 + decimal.MAX_SCALE
 const MAX_BYTES = Math.ceil((MAX_DIGITS * Math.log2(10) + 1) / 8)
 
@@ -17,7 +20,7 @@ export function decimalScale({ parameters }: Schema): number {
   return requireScale(scale)
 }
 
-/** Parses digits as a number, which takes superlinear time. */
+/** Parses an integer. Its length is limited, because parsing takes superlinear time. */
 export function parseInteger(digits: string): bigint {
   if (digits.length > MAX_DIGITS + 1) throw tooLongError()
   return BigInt(digits)
@@ -34,7 +37,7 @@ function tooLongError(): DataError {
 }
 
 const DECIMAL_TEXT = /^([+-]?)(\d*)(?:\.(\d*))?$/
-/** How Java and JavaScript write small and large numbers, such as `1.0E-7`. */
+/** Matches scientific notation as Java and JavaScript write it, such as `1.0E-7`. */
 const WITH_EXPONENT = /^([+-]?)(\d+)(?:\.(\d*))?e([+-]?\d{1,4})$/i
 
 /** The unscaled value, in the two's complement that Java's `BigInteger` writes. */
@@ -54,7 +57,7 @@ export function decimalBytes(text: string, scale: number): Uint8Array {
   return integerToBytes(sign === '-' ? -unscaled : unscaled)
 }
 
-/** A regular expression for trailing zeros would take quadratic time on runs of zeros. */
+/** Trims with a loop, because a regular expression would take quadratic time on long runs of zeros. */
 function trimTrailingZeros(digits: string): string {
   let end = digits.length
   while (digits.charAt(end - 1) === '0') end--
@@ -75,13 +78,13 @@ export function decimalText(bytes: Uint8Array, scale: number): string {
   return unscaledText(unscaled, scale)
 }
 
-/** The text of `unscaled` × 10^-`scale`. Throws `DataError` if the scale is beyond those of all databases. */
+/** Formats `unscaled` × 10^-`scale`. Throws `DataError` if the scale exceeds what any database supports. */
 export function unscaledText(unscaled: bigint, scale: number): string {
   return decimal.formatDecimal(unscaled, scale, (problem) => new DataError(problem))
 }
 
 function integerToBytes(value: bigint): Uint8Array {
-  // As many bytes as the digits need, or one more for the sign.
+  // Find the fewest bytes that hold the value and its sign.
   let length = Math.max(1, Math.ceil((value < 0n ? -value : value).toString(16).length / 2) - 1)
   while (BigInt.asIntN(length * 8, value) !== value) length++
   const hex = BigInt.asUintN(length * 8, value).toString(16)

@@ -6,11 +6,11 @@ import { isDecimal } from './decimal.ts'
 import { floatJson, textJson } from './json-text.ts'
 
 const NUMBER = /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:[eE][+-]?\d+)?$/
-/** A longer number remains text. It would take long to convert, and no database has such numbers. */
+/** Numbers with more digits stay strings. They would be slow to convert, and no database supports them. */
 const MAX_DIGITS = 131_072
 const DAY_MS = 86_400_000
 
-/** Texts that are times, with the logical type and its value. */
+/** The date and time patterns, each with its logical type and parser. */
 const TIMES: readonly (readonly [RegExp, Schema, (text: string) => number])[] = [
   [/^\d{4}-\d\d-\d\d$/, { type: 'int32', name: DATE, version: 1 }, (text) => Date.parse(text) / DAY_MS],
   [/^\d\d:\d\d:\d\d\.\d{3}Z$/, { type: 'int32', name: TIME, version: 1 }, (text) => Date.parse(`1970-01-01T${text}`)],
@@ -21,14 +21,17 @@ const TIMES: readonly (readonly [RegExp, Schema, (text: string) => number])[] = 
   ],
 ]
 
-/** Infers the type of a string, as Kafka Connect does for headers. What it would truncate or round remains a string or a larger number. */
+/**
+ * Infers a header's type from its text, as Kafka Connect does. A value that Kafka Connect would truncate or round stays
+ * a string, or gets a wider number type.
+ */
 export function parseHeader(text: string): Data {
   if (text === 'null') return NOTHING
   if (text === 'true' || text === 'false') return { schema: { type: 'boolean' }, value: text === 'true' }
   if (text.length <= MAX_DIGITS && NUMBER.test(text)) return parseNumber(text)
   for (const [pattern, schema, read] of TIMES) {
     const value = pattern.test(text) ? read(text) : Number.NaN
-    // JavaScript reads February 30 as a day of March.
+    // Check the round trip, because JavaScript reads February 30 as a day in March.
     if (!Number.isNaN(value) && toText(value, schema) === text) return { schema, value }
   }
   if (!/^[[{]/.test(text) || hasRoundedNumber(text)) return { schema: STRING, value: text }
@@ -46,7 +49,7 @@ const INTEGERS: readonly (readonly [SchemaType, number])[] = [
   ['int64', 64],
 ]
 
-/** Whether the nearest floating-point number has other digits, as for 1e400 and 0.12345678901234567890. */
+/** Whether converting to a double would change the number, as for 1e400 and 0.12345678901234567890. */
 function isRounded(text: string): boolean {
   const number = Number(text)
   return significantDigits(text) !== significantDigits(String(Number.isInteger(number) ? BigInt(number) : number))
@@ -76,7 +79,7 @@ function parseNumber(text: string): Data {
   return { schema: { type }, value: Number.isSafeInteger(Number(whole)) ? Number(whole) : whole }
 }
 
-/** Lists and maps whose elements have one type get a schema. */
+/** Converts parsed JSON to Connect data. A list or map gets a schema only if all its elements have the same type. */
 function jsonToData(json: unknown): Data {
   if (typeof json === 'string') return { schema: STRING, value: json }
   if (typeof json !== 'object' || json === null) return parseHeader(String(json))
@@ -90,7 +93,7 @@ function jsonToData(json: unknown): Data {
 
 const NUMBERS: readonly SchemaType[] = ['int8', 'int16', 'int32', 'int64', 'float32', 'float64']
 
-/** Null if there is none. */
+/** Returns a schema that fits all the given schemas, or null if there is none. */
 function commonSchema(schemas: readonly (Schema | null)[]): Schema | null {
   const types = new Set(schemas.map((schema) => (schema?.name === undefined ? schema?.type : undefined)))
   const [first = null] = schemas
@@ -113,7 +116,9 @@ export const headerConverter: Converter = {
     bytes === null ? NOTHING : parseHeader(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString()),
 }
 
-/** A value, or a part of one: like JSON, with Java's numbers and the keys of maps as they are. */
+/**
+ * Formats a possibly nested value like JSON, but with Java's number format and without converting map keys to strings.
+ */
 function partText(schema: Schema | null, value: unknown): string {
   if (value === null || value === undefined) return 'null'
   if (typeof value === 'string') return schema !== null && isDecimal(schema) ? value : textJson(value)

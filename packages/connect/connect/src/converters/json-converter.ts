@@ -37,7 +37,10 @@ const PREFIX = '{"schema":'
 const MIDDLE = ',"payload":'
 const MAX_PREFIXES = 32
 
-/** Everything in a record before its payload. It is the same for all records with one schema, so that only the first is parsed whole. */
+/**
+ * The text of a record before its payload. It is the same for all records with one schema, so the schema is parsed only
+ * once.
+ */
 interface KnownPrefix {
   readonly text: string
   readonly schema: Schema
@@ -99,7 +102,8 @@ export class JsonConverter implements Converter {
     const end = text.indexOf(MIDDLE)
     if (end < 0 || !text.startsWith(PREFIX)) return
     try {
-      // The words may also be inside of the schema, for example in a comment.
+      // Check that the schema really ends here, because the payload marker could also occur inside it, for example in a
+      // comment.
       JSON.parse(text.slice(PREFIX.length, end))
     } catch {
       return

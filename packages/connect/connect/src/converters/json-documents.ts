@@ -2,17 +2,17 @@ import type { Schema as RegisteredSchema } from '@millrace/registry'
 import { DataError } from './data-error.ts'
 import { parseExactly } from './json-text.ts'
 
-/** A part of a JSON schema: an object with keywords, or `true` for anything. */
+/** A subschema: an object with keywords, or `true`, which matches anything. */
 export type Subschema = Readonly<Record<string, unknown>>
 
-/** A JSON schema with those that it refers to. */
+/** A JSON schema, with the documents that it references. */
 export interface JsonDocument {
   readonly content: Subschema
-  /** By the name in `$ref`. */
+  /** The referenced documents, keyed by their name in `$ref`. */
   readonly references: ReadonlyMap<string, JsonDocument>
 }
 
-/** A part of a document, in which its own `$ref` are looked up. */
+/** A subschema, with the document against which its `$ref`s are resolved. */
 export interface SchemaLocation {
   readonly document: JsonDocument
   readonly part: Subschema
@@ -30,7 +30,7 @@ export function asSubschema(value: unknown): Subschema {
   return typeof value === 'object' && value !== null && !Array.isArray(value) ? (value as Subschema) : {}
 }
 
-/** The location that a `$ref` in a document names: another document, a part of it by its path, or by its id. */
+/** Resolves a `$ref`, which can name another document, or a subschema by path or by ID. */
 export function resolveRef(document: JsonDocument, reference: string): SchemaLocation {
   const [file = '', path = ''] = reference.split('#', 2)
   const target = file === '' ? document : findDocument(document, file)

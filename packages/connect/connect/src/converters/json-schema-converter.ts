@@ -95,7 +95,8 @@ export class JsonSchemaConverter implements Converter {
       checkFields(schema, (await this.reader(chosen.id, subject)).schema, (fields) => fields.map(({ name }) => name))
       return chosen.id
     }
-    // Another converter may have written the same schema with its properties in another order.
+    // Reuse the latest schema if it is equivalent. Another converter may have registered it with a different property
+    // order.
     const latest = await this.ids.latest(subject)
     if (latest?.schema.type === 'JSON' && isDeepStrictEqual(JSON.parse(latest.schema.text), json)) return latest.id
     return (await this.ids.register(subject, { type: 'JSON', schema: JSON.stringify(json) })).id

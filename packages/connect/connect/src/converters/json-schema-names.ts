@@ -2,12 +2,12 @@ import type { Schema } from '../schema.ts'
 
 const OWN = 'io.confluent.connect.json.'
 
-/** The parameter that marks a string as an enum. Its values are parameters that begin with it. */
+/** The schema parameter that marks a string as an enum. Each symbol is a parameter with this prefix. */
 export const JSON_ENUM = `${OWN}Enum`
-/** The name of the struct for a value of one of several types: it has a field for each, of which one has the value. */
+/** The struct name for a `oneOf`. The struct has one field per type, and only one field is set. */
 export const JSON_ONE_OF = `${OWN}OneOf`
 
-/** A string with JSON: for what a JSON schema leaves open, and for recursive types. */
+/** The schema of a string that holds JSON. It is used for untyped values and recursive types. */
 export const ANY_JSON: Schema = Object.freeze({ type: 'string', name: `${OWN}Json`, optional: true })
 
 export function isAnyJson({ name }: Schema): boolean {
@@ -23,7 +23,7 @@ export function enumSymbols({ parameters = {} }: Schema): readonly string[] {
   return Object.entries(parameters).flatMap(([key, symbol]) => (key.startsWith(`${JSON_ENUM}.`) ? [symbol] : []))
 }
 
-/** A map whose keys are strings is an object, any other a list of entries. */
+/** Whether a map has string keys and is written as an object. Other maps are written as lists of entries. */
 export function hasTextKeys({ keys }: Schema): boolean {
   return keys?.type === 'string' && keys.optional !== true
 }

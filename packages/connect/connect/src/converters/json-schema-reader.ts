@@ -9,7 +9,7 @@ export interface ReadOptions extends NullOptions {
   readonly optionalForNonRequired: boolean
 }
 
-/** The schema of a connector for a JSON schema, and the function that reads its values. */
+/** Converts a JSON schema to a Connect schema, and creates a reader for its values. */
 export function jsonReader(document: JsonDocument, options: ReadOptions): JsonReader {
   return createReader(new SubschemaReader(options).schema({ document, part: document.content }), options)
 }
@@ -22,12 +22,12 @@ const TYPES: Readonly<Record<string, SchemaType>> = {
   boolean: 'boolean',
 }
 
-/** Parts that refer to each other can stand for any number of values. */
+/** The maximum number of subschemas to expand, because references can make a small schema arbitrarily large. */
 const MAX_PARTS = 100_000
 
 class SubschemaReader {
   private readonly options: ReadOptions
-  /** The parts that enclose the current one, to detect recursion. */
+  /** The subschemas that enclose the current one, used to detect recursion. */
   private readonly enclosing: Subschema[] = []
   private count = 0
 
@@ -63,7 +63,10 @@ class SubschemaReader {
     return { ...schema, ...readMetadata(part, schema), ...(isNullable && { optional: true }) }
   }
 
-  /** With null, the only other type may be null; several types become a struct with a field for each. */
+  /**
+   * Converts a union. A single type plus null becomes an optional type. Several types become a struct with one field
+   * each.
+   */
   private union(document: JsonDocument, enclosing: Subschema, options: readonly Subschema[]): Schema {
     const others = options.filter(({ type }) => type !== 'null')
     const optional = others.length < options.length && { optional: true }
@@ -121,7 +124,7 @@ class SubschemaReader {
   }
 }
 
-/** Converters number the properties, because JSON objects have no order. */
+/** Returns a property's position. Converters store it in `connect.index`, because JSON objects are unordered. */
 function propertyIndex(property: Subschema, at: number): number {
   const index = property['connect.index']
   return typeof index === 'number' ? index : at
@@ -133,11 +136,11 @@ function enumSchema(symbols: readonly string[]): Schema {
 }
 
 interface MergedSubschema extends SchemaLocation {
-  /** What the part refers to, or the part itself. */
+  /** The target of the subschema's `$ref`, or the subschema itself if it has none. */
   readonly origin: Subschema
 }
 
-/** A part with what it refers to, and with all of `allOf`. */
+/** Merges a subschema with its `$ref` target and its `allOf` members. */
 function mergeAllOf(location: SchemaLocation): MergedSubschema {
   let { document, part } = location
   let origin = part

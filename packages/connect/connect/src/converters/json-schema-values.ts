@@ -7,7 +7,7 @@ import { anyJson, decodeValue } from './json-values.ts'
 
 export interface JsonReader {
   readonly schema: Schema
-  /** Gets what `parseExactly` returns. */
+  /** Converts a value parsed by `parseExactly` to a Connect value. */
   readonly read: (json: unknown) => unknown
 }
 
@@ -64,7 +64,7 @@ function map(schema: Schema, nullOptions: NullOptions): Read {
     )
 }
 
-/** The value belongs to the first type that it fits. */
+/** Reads a union value as the first member type that it fits. */
 function union({ fields = [] }: Schema, nullOptions: NullOptions): Read {
   const members = fields.map((field) => ({ ...field, read: createReader(field.schema, nullOptions).read }))
   return (json) => {
@@ -79,13 +79,16 @@ function union({ fields = [] }: Schema, nullOptions: NullOptions): Read {
 
 const LIMITS: Readonly<Record<string, number>> = { int8: 2 ** 7, int16: 2 ** 15, int32: 2 ** 31, int64: 2 ** 63 }
 
-/** Which properties an object may have beside those of a schema, and whether some may be missing. */
+/** How strictly an object must match a schema: whether extra properties and missing properties are allowed. */
 interface Strictness {
   readonly more: boolean
   readonly fewer: boolean
 }
 
-/** The closest match wins. A schema does not specify which properties are required. */
+/**
+ * The strictness levels to try, so that the closest match wins. A Connect schema does not record which properties were
+ * required.
+ */
 const FITS: readonly Strictness[] = [
   { more: false, fewer: false },
   { more: true, fewer: false },

@@ -8,7 +8,7 @@ import { encodeValue, type ValueOptions } from './json-values.ts'
 export interface ObjectOptions {
   /** Whether records may have additional properties. */
   readonly additionalProperties: boolean
-  /** Whether fields that are not null are listed in `required`. */
+  /** Whether non-nullable fields are listed in `required`. */
   readonly required: boolean
 }
 
@@ -25,7 +25,7 @@ const TYPES: Readonly<Record<string, string>> = {
 }
 const SELF_EVIDENT = new Set(['boolean', 'string'])
 
-/** The JSON schema for a schema of a connector. The properties `connect.…` are those of Confluent's converter. */
+/** Converts a Connect schema to a JSON schema, with the same `connect.…` properties as Confluent's converter. */
 export function toJsonSchema(schema: Schema, options: ObjectOptions, index?: number): object {
   const indexProperty = index === undefined ? {} : { 'connect.index': index }
   if (isAnyJson(schema)) return indexProperty
@@ -83,7 +83,6 @@ function objectSchema({ fields = [] }: Schema, options: ObjectOptions): object {
   }
 }
 
-/** The JSON of a value. */
 export function valueJson(schema: Schema, given: unknown, options: ValueOptions): string {
   const value = orDefault(schema, given, options)
   if (value === null || value === undefined) {

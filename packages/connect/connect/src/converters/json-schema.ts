@@ -22,7 +22,7 @@ const TYPES: Readonly<Record<string, SchemaType>> = {
 
 const written = new WeakMap<Schema, string>()
 
-/** The `schema` of the JSON of a record, with the fields in Kafka Connect's order. */
+/** Serializes a schema for the `schema` field of a JSON record, with its properties in Kafka Connect's order. */
 export function schemaJson(schema: Schema): string {
   return getOrInsert(written, schema, () => `{${schemaFields(schema)}}`)
 }
@@ -68,7 +68,7 @@ interface SchemaObject {
   readonly items?: SchemaObject
 }
 
-/** Reads the `schema` of the JSON of a record. Throws `DataError` if it is not a schema. */
+/** Parses the `schema` field of a JSON record. Throws `DataError` if it is invalid. */
 export function schemaFromJson(json: unknown): Schema {
   if (typeof json !== 'object' || json === null) throw new DataError('a schema must be a JSON object')
   const { type, optional, name, version, doc, parameters, fields, keys, values, items } = json as SchemaObject

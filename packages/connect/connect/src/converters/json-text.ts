@@ -1,9 +1,9 @@
-/** How Jackson, which Kafka Connect uses, writes text and numbers. */
+/** Formats strings and numbers exactly as Jackson, Kafka Connect's JSON library, does. */
 
 // oxlint-disable-next-line no-control-regex
 const ESCAPED = /[\u0000-\u001f\ud800-\udfff]/
 
-/** JSON of a string. Jackson writes characters beyond 16 bits as two escapes, and escapes with uppercase hex digits. */
+/** Serializes a string as Jackson does: characters beyond 16 bits become two escapes, and hex digits are uppercase. */
 export function textJson(text: string): string {
   const json = JSON.stringify(text)
   if (!ESCAPED.test(text)) return json
@@ -32,7 +32,10 @@ export function numberJson(value: number): string {
   return Number.isSafeInteger(value) && !Object.is(value, -0) ? String(value) : doubleJson(value)
 }
 
-/** Formats `d.ddde±n`, the digits of the number, as `Double.toString`: with a point always, and an exponent outside of 0.001 to 10,000,000. */
+/**
+ * Reformats `d.ddde±n` like Java's `Double.toString`: always with a decimal point, and with an exponent only outside
+ * the range 0.001 to 10,000,000.
+ */
 function javaNumber(value: number, exponential: string): string {
   const sign = value < 0 || Object.is(value, -0) ? '-' : ''
   const [mantissa = '', power = '0'] = exponential.split('e')
@@ -70,7 +73,7 @@ export function parseExactly(text: string): unknown {
   })
 }
 
-/** Parses JSON that becomes a part of other JSON: integers that JavaScript would round are written again as they were. */
+/** Parses JSON that will be serialized again, so that large integers keep their exact digits. */
 export function parseToWrite(text: string): unknown {
   return JSON.parse(text, (_key, value: unknown, context?: { readonly source?: string }) => {
     const source = context?.source ?? ''

@@ -4,9 +4,8 @@ import { DataError, withFieldName } from './data-error.ts'
 import { decimalBytes, decimalText, isDecimal, decimalScale, parseInteger } from './decimal.ts'
 import { doubleJson, floatJson, LongNumber, numberJson, textJson } from './json-text.ts'
 
-/** How values are written. */
 export interface ValueOptions extends NullOptions {
-  /** Decimals as numbers, not as the Base64 of their bytes. */
+  /** Whether decimals are written as numbers instead of Base64 bytes. */
   readonly numericDecimals: boolean
 }
 
@@ -15,7 +14,7 @@ const DEFAULT_OPTIONS: ValueOptions = { numericDecimals: false, nullIsDefault: t
 type Encoder = (value: unknown) => string
 type Decoder = (json: unknown) => unknown
 
-/** The encoders of each schema, by the rules. */
+/** The cached encoders, by options and schema. */
 const encoders = new WeakMap<ValueOptions, WeakMap<Schema, Encoder>>()
 const decoders = new WeakMap<ValueOptions, WeakMap<Schema, Decoder>>()
 
@@ -24,7 +23,7 @@ export function encodeValue(schema: Schema | null, value: unknown, options = DEF
   return schema === null ? anyJson(value) : getEncoder(schema, options)(value)
 }
 
-/** The value that parsed JSON stands for. Throws `DataError` if it does not fit the schema. */
+/** Converts parsed JSON to a Connect value. Throws `DataError` if it does not fit the schema. */
 export function decodeValue(schema: Schema | null, json: unknown, options = DEFAULT_OPTIONS): unknown {
   return schema === null ? anyValue(json) : getDecoder(schema, options)(json)
 }
@@ -83,7 +82,7 @@ function integerEncoder(type: keyof typeof INTEGERS): Encoder {
   }
 }
 
-/** Checks the range without a `bigint`, which would take most of the time. */
+/** Encodes small integers. The range check avoids `bigint`, which would dominate the encoding time. */
 function smallIntegerEncoder(type: 'int8' | 'int16' | 'int32'): Encoder {
   const limit = 2 ** (INTEGERS[type] - 1)
   return (value) => {
@@ -138,7 +137,7 @@ function structEncoder({ fields = [] }: Schema, options: ValueOptions): Encoder 
   }
 }
 
-/** A map whose keys are strings is an object, any other a list of pairs. */
+/** Encodes a map with string keys as an object, and any other map as a list of pairs. */
 function mapEncoder({ keys, values }: Schema, options: ValueOptions): Encoder {
   const [key, item] = [getEncoder(keys as Schema, options), getEncoder(values as Schema, options)]
   const isObject = hasTextKeys(keys)
@@ -267,11 +266,12 @@ function mapDecoder({ keys, values }: Schema, options: ValueOptions): Decoder {
   return (json) => new Map(asArray(json).map((pair) => [key(asArray(pair)[0]), item(asArray(pair)[1])]))
 }
 
-/** A value without a schema: the numbers that were kept exactly become `bigint`, or rounded if they have a fraction. */
+/** Converts schemaless JSON to a value. Large integers become `bigint`, and long fractions are rounded. */
 function anyValue(json: unknown): unknown {
   if (json instanceof LongNumber) {
     const number = Number(json.text)
-    // The same number must always be the same value: source partitions are compared by them.
+    // Use `bigint` only outside the safe range. Each number needs one representation, because source partitions are
+    // compared by value.
     return json.isWhole && !Number.isSafeInteger(number) ? parseInteger(json.text) : number
   }
   if (Array.isArray(json)) return json.map(anyValue)

@@ -4,7 +4,9 @@ import { DataError } from './data-error.ts'
 /** The names that the fields of a struct have in a registered schema. */
 type FieldNamer = (fields: NonNullable<Schema['fields']>) => readonly string[]
 
-/** Throws if the registered schema that the settings require lacks a field of a record: its values would be silently lost. */
+/**
+ * Throws if the configured registry schema lacks a field of the record, whose values would otherwise be silently lost.
+ */
 export function checkFields(own: Schema, registered: Schema, fieldNames: FieldNamer): void {
   const path = findMissingField(own, registered, fieldNames)
   if (path !== null) throw new DataError(`the registered schema has no field "${path}"`)

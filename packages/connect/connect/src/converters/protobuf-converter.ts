@@ -77,7 +77,7 @@ interface Decoder extends Reader {
   readonly type: Protobuf.Type
 }
 
-/** A registered file, with what is known of its messages by their names. */
+/** A registered .proto file, with cached information about its messages, by name. */
 interface ParsedFile {
   readonly file: ProtobufFile
   readonly find: MessageFinder
@@ -171,7 +171,7 @@ export class ProtobufConverter implements Converter {
     return buildProto(schema, options, known)
   }
 
-  /** If the subject has other schemas, the fields keep the numbers that they have there. */
+  /** Registers a schema. Fields that exist in the subject's latest version keep their numbers. */
   private async register(subject: string, schema: Schema, plain: ProtoText): Promise<WrittenSchema> {
     const latest = schema.type === 'struct' ? await this.ids.latest(subject) : null
     const isKnown = latest === null || (await this.ids.has(subject, { type: 'PROTOBUF', schema: plain.text }))
@@ -189,7 +189,7 @@ function parseFile(protobuf: Library, schema: RegisteredSchema): ProtobufFile {
   throw new DataError(`the registered schema has the type ${schema.type}, not PROTOBUF`)
 }
 
-/** The message with this name, or the first one of a file that has none. */
+/** Returns the path of the named message, or of the file's first message if the name is not found. */
 function messagePath(file: ProtobufFile, message: string): string {
   const path = message.startsWith(file.prefix) ? message.slice(file.prefix.length) : message
   const found = indexesOf(file, path) === null ? messageAt(file, [0]) : path

@@ -7,7 +7,7 @@ const OWN = 'io.confluent.connect.protobuf.'
 export const TAG = `${OWN}Tag`
 export const TYPE = `${OWN}Type`
 export const ENUM = `${OWN}Enum`
-/** The name of the struct that a `oneof` becomes: it has a field for each member, of which one has a value. */
+/** The struct name for a `oneof`. The struct has one field per member, and only one field is set. */
 const ONEOF = `${OWN}Union`
 
 export const DECIMAL_MESSAGE = '.confluent.type.Decimal'
@@ -15,7 +15,7 @@ export const DATE_MESSAGE = '.google.type.Date'
 export const TIME_MESSAGE = '.google.type.TimeOfDay'
 export const TIMESTAMP_MESSAGE = '.google.protobuf.Timestamp'
 
-/** The wrapper messages, by the type of their field `value`, in the order of Google's file. */
+/** Google's wrapper messages, keyed by the type that they wrap, in the order of wrappers.proto. */
 export const WRAPPERS: Readonly<Record<string, string>> = {
   double: 'DoubleValue',
   float: 'FloatValue',
@@ -29,12 +29,12 @@ export const WRAPPERS: Readonly<Record<string, string>> = {
 }
 const WRAPPER_NAMES = new Set(Object.values(WRAPPERS).map((name) => `.google.protobuf.${name}`))
 
-/** Whether a message, by its full name, holds a single value. */
+/** Whether a full message name is one of Google's single-value wrappers. */
 export function isWrapper(fullName: string): boolean {
   return WRAPPER_NAMES.has(fullName)
 }
 
-/** The message that is the type of a field; null if that is an enum or a simple type. */
+/** Returns a field's message type, or null for an enum or scalar field. */
 export function messageType({ resolvedType }: Field): Type | null {
   return resolvedType !== null && 'fieldsArray' in resolvedType ? resolvedType : null
 }
@@ -49,7 +49,7 @@ export function findOneofName({ type, name }: Schema): string | null {
   return name.slice(name.lastIndexOf('.') + 1)
 }
 
-/** protobufjs has the keys of a `map<…>` as the names of an object, and those of 64 bits as eight characters. */
+/** Converts a map key to the property name that protobufjs expects. A 64-bit key is encoded as eight characters. */
 export function mapKeyText(type: string, key: unknown): string {
   if (!type.endsWith('64')) return String(key)
   const bytes = Buffer.alloc(8)

@@ -4,7 +4,7 @@ import type { Field as StructField, Schema } from '../schema.ts'
 import { DECIMAL_MESSAGE, ENUM, isWrapper, parseMapKey, messageType, oneofName, TAG, TYPE } from './protobuf-names.ts'
 import { LOGICAL_MESSAGES } from './protobuf-times.ts'
 
-/** How messages become structs. The names are those of the settings of Confluent's converter. */
+/** Options for converting messages to structs, named after the settings of Confluent's converter. */
 export interface ReadOptions {
   readonly fullNames: boolean
   readonly intForEnums: boolean
@@ -16,7 +16,7 @@ export interface ReadOptions {
   readonly flattenUnions: boolean
 }
 
-/** The schema of a connector for a part of a message, and the function that reads its values. */
+/** The Connect schema for a message or field, and the function that converts its values. */
 export interface Reader {
   readonly schema: Schema
   readonly read: (value: unknown) => unknown
@@ -24,13 +24,13 @@ export interface Reader {
 
 type Parameters = Readonly<Record<string, string>>
 
-/** The value of a record: a struct, or the value in one of Google's wrappers. */
+/** Creates the reader for a top-level message. It yields a struct, or the plain value of a Google wrapper. */
 export function rootReader(type: Type, options: ReadOptions): Reader {
   const wrapped = options.wrapperForRawPrimitives ? wrapperReader(type) : null
   return wrapped ?? new MessageReaders(options).message(type)
 }
 
-/** Reads the value in one of Google's wrappers; null for any other message. */
+/** Returns a reader that unwraps a Google wrapper message, or null for any other message. */
 function wrapperReader(type: Type): Reader | null {
   const value = type.fields['value']
   if (!isWrapper(type.fullName) || value === undefined) return null
@@ -113,7 +113,7 @@ class MessageReaders {
     }
   }
 
-  /** Whether the field is null when the record omits it. All others have the default of their type. */
+  /** Whether an absent field is read as null. Otherwise it gets its type's default value. */
   private isNullable(field: Field): boolean {
     if (field.repeated || field.map) return false
     if (messageType(field) !== null || isInOneof(field)) return true
@@ -121,7 +121,7 @@ class MessageReaders {
     return field.hasPresence && (!isProto2 || this.options.optionalForProto2)
   }
 
-  /** By default all fields may be null, also those that never are. */
+  /** Whether a field's schema is optional. By default this includes fields that can never be null. */
   private isOptional(field: Field): boolean {
     if (field.required) return false
     const { optionalForNullables, wrapperForNullables } = this.options
@@ -151,7 +151,8 @@ class MessageReaders {
       const parameters = resolvedType.fullName === DECIMAL_MESSAGE ? { parameters: decimalParameters(params) } : {}
       return { schema: { ...logical.schema, ...parameters }, read: (message) => logical.read(message as never) }
     }
-    // A recursive message, such as these of Google, becomes a JSON string there: Connect schemas cannot be recursive.
+    // Recursive messages, including some of Google's well-known types, become JSON strings, because Connect schemas
+    // cannot be recursive.
     const json = protobufJson[resolvedType.fullName]
     if (json !== undefined) return { schema: { type: 'string' }, read: (message) => JSON.stringify(json.read(message)) }
     if (this.enclosing.includes(resolvedType))
@@ -168,12 +169,12 @@ class MessageReaders {
     const symbols = Object.entries(type.values).map(([symbol, number]) => [`${ENUM}.${symbol}`, String(number)])
     const parameters = { [ENUM]: name, ...(Object.fromEntries(symbols) as Parameters) }
     if (this.options.intForEnums) return { schema: { type: 'int32', name, parameters }, read: (number) => number }
-    // A value without a name is from a newer schema.
+    // An unknown enum number comes from a newer schema, and is read as its digits.
     const read = (number: unknown): unknown => type.valuesById[number as number] ?? String(number)
     return { schema: { type: 'string', name, parameters }, read }
   }
 
-  /** A map that is a list of messages with a key and a value, as converters write it. */
+  /** Reads a map that is encoded as a list of key-value messages, which is how converters write maps. */
   private entries(field: Field, { key, value }: Entry): Reader {
     const [keys, values] = [this.field(key), this.field(value)]
     return {
@@ -195,7 +196,7 @@ class MessageReaders {
     }
   }
 
-  /** That of the message for its entries, without the end. */
+  /** Returns a map's schema name, derived from its entry message's name without the `Entry` suffix. */
   private mapName(field: Field): string {
     const entry =
       field.resolvedType !== null && !field.map ? field.resolvedType.name.replace(/Entry\d*$/, '') : field.name
@@ -204,7 +205,7 @@ class MessageReaders {
   }
 }
 
-/** With `json`, NaN and the infinities become strings instead of null. */
+/** Options for protobufjs's `toObject`. `json` turns NaN and the infinities into strings instead of null. */
 const AS_JSON = { longs: String, enums: String, bytes: String, json: true }
 
 interface FieldReader {
@@ -221,12 +222,12 @@ function isInOneof({ partOf }: Field): boolean {
   return partOf !== null && partOf !== undefined && !partOf.isProto3Optional
 }
 
-/** The fields of the entries, if a list of messages is a map. */
+/** Returns the key and value fields if a repeated message field represents a map, and otherwise null. */
 function mapEntryFields(field: Field): Entry | null {
   const message = messageType(field)
   if (!field.repeated || field.map || message === null) return null
   const { key, value } = message.fields
-  // The converter appends a number if another map in scope has the name.
+  // Strip the number that the converter appends when two maps in one scope have the same name.
   const name = message.name.replace(/\d+$/, '')
   const isEntry = name.endsWith('Entry') && message.lookup(name) !== null && message.fieldsArray.length === 2
   return isEntry && key?.id === 1 && value?.id === 2 ? { key, value } : null
@@ -269,7 +270,7 @@ const SCALARS: Readonly<Record<string, Schema['type']>> = {
   string: 'string',
   bytes: 'bytes',
 }
-/** Of several types that are the same for connectors, the one that a converter writes by itself. */
+/** The Protobuf types that a converter writes by default when several map to the same Connect type. */
 const USUAL = new Set(['int32', 'int64', 'float', 'double', 'bool', 'string', 'bytes'])
 
 function scalarReader(type: string, params: Parameters): Reader {
@@ -288,7 +289,7 @@ interface Long {
   readonly high: number
 }
 
-/** A number where it is exact, else a bigint. */
+/** Converts a `Long` to a number if that is exact, and otherwise to a bigint. */
 function fromLong(value: Long | number): number | bigint {
   if (typeof value === 'number') return value
   const number = value.high * 2 ** 32 + (value.low >>> 0)

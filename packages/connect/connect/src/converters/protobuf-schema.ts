@@ -4,11 +4,11 @@ import { avroFieldNames, avroTypeName } from './avro-names.ts'
 import { DataError } from './data-error.ts'
 import { ENUM, messageType, findOneofName, TAG, TYPE, WRAPPERS } from './protobuf-names.ts'
 
-/** How fields that may be null are declared. */
+/** How nullable fields are declared. */
 export interface NullableOptions {
-  /** As `optional`. */
+  /** Whether nullable fields are declared `optional`. */
   readonly optionalForNullables: boolean
-  /** As messages such as `google.protobuf.StringValue`. */
+  /** Whether nullable fields use wrapper messages, such as `google.protobuf.StringValue`. */
   readonly wrapperForNullables: boolean
 }
 
@@ -36,7 +36,7 @@ const LOGICAL: Readonly<Record<string, { readonly type: string; readonly file: s
   [TIMESTAMP]: { type: 'google.protobuf.Timestamp', file: 'google/protobuf/timestamp.proto' },
 }
 
-/** The .proto file of a value that is not a struct: Google's, with a message for each simple type. */
+/** Google's wrappers.proto, which is the schema for values that are not structs. */
 const WRAPPERS_FILE = [
   'syntax = "proto3";',
   'package google.protobuf;',
@@ -51,8 +51,8 @@ const WRAPPERS_FILE = [
 ].join('\n')
 
 /**
- * The .proto file for a schema of a connector, as Confluent's converter writes it. `known` is the message in the latest version of the subject: its fields keep
- * their numbers, and those of removed fields are not reused.
+ * Builds the .proto file for a Connect schema, as Confluent's converter does. `known` is the message in the subject's
+ * latest version. Its fields keep their numbers, and the numbers of removed fields are not reused.
  */
 export function buildProto(schema: Schema, options: NullableOptions, known: Type | null = null): ProtoText {
   if (schema.type !== 'struct') return buildWrapper(schema)
@@ -78,7 +78,7 @@ const UNNAMED = 'ConnectDefault'
 
 /** The messages that are in scope: those of the enclosing message, and of all outer ones. */
 interface Scope {
-  /** The message in the latest version. */
+  /** The corresponding message in the subject's latest version, if any. */
   readonly known: Type | null
   readonly outer: Scope | null
   readonly messages: Map<string, Schema>
@@ -86,7 +86,7 @@ interface Scope {
   readonly definitions: string[]
 }
 
-/** A field as the message has it: the members of a `oneof` are fields of the message. */
+/** A field of a Protobuf message. Unlike in a struct, the members of a `oneof` are direct fields of the message. */
 export interface Member {
   readonly name: string
   readonly schema: Schema
@@ -108,7 +108,7 @@ export function messageMembers({ fields = [] }: Schema): readonly Member[] {
 class ProtoWriter {
   readonly imports = new Set<string>()
   private readonly settings: NullableOptions
-  /** How many messages are anonymous. The top-level message counts as one. */
+  /** The counter for naming anonymous messages. The top-level message counts as the first. */
   private unnamed = 1
 
   constructor(options: NullableOptions) {
@@ -163,7 +163,7 @@ class ProtoWriter {
     return parameters[TYPE] ?? (TYPES[type] as string)
   }
 
-  /** The name of the message for a struct. It is declared inside of the message that needs it first. */
+  /** Returns the message name for a nested struct. The message is declared inside the first message that uses it. */
   private nested(field: string, schema: Schema, scope: Scope): string {
     const given = avroTypeName(schema.name ?? `${UNNAMED}${++this.unnamed}`)
     const own = given.slice(given.lastIndexOf('.') + 1)
@@ -181,7 +181,10 @@ class ProtoWriter {
     return name
   }
 
-  /** A map is a list of messages with a key and a value, which has the same bytes as Protobuf's map, and allows more types. */
+  /**
+   * Declares the entry message for a map. A list of key-value messages has the same encoding as a Protobuf map, but
+   * allows more types.
+   */
   private entry(field: string, { name, keys, values }: Schema, scope: Scope): string {
     const own = name === undefined ? `${UNNAMED}${++this.unnamed}` : upperCamel(avroTypeName(name))
     const fields = [
@@ -191,7 +194,7 @@ class ProtoWriter {
     return this.nested(field, { type: 'struct', name: `${own}Entry`, fields }, scope)
   }
 
-  /** What the type does not express. */
+  /** Returns the field options that preserve what the Protobuf type cannot express. */
   private options({ type, name, parameters = {} }: Schema): string {
     const params: Record<string, string | undefined> =
       name === DECIMAL
@@ -205,7 +208,7 @@ class ProtoWriter {
   }
 }
 
-/** Options of a list are those of its elements. */
+/** Returns the schema that determines a field's options. For an array, that is the element schema. */
 function elementSchema(schema: Schema): Schema {
   return schema.type === 'array' ? (schema.values as Schema) : schema
 }
@@ -214,7 +217,7 @@ function declareEnum({ name, parameters = {} }: Schema, symbols: readonly [strin
   const full = avroTypeName(parameters[ENUM] || name || 'Enum')
   const own = full.slice(full.lastIndexOf('.') + 1)
   const type = scope.fieldNames.has(own) ? `${own}Enum` : own
-  // The first one must be 0, which is the default.
+  // Protobuf requires an enum's first value to be 0, its default.
   const sorted = symbols.toSorted(([, a], [, b]) => Number(Number(b) === 0) - Number(Number(a) === 0))
   const values = sorted.map(([key, number]) => `${key.slice(ENUM.length + 1)} = ${Number(number)};`)
   const text = `enum ${type} {\n${values.join('\n')}\n}`
@@ -226,7 +229,7 @@ function findDeclared(scope: Scope | null, name: string): Schema | undefined {
   return scope === null ? undefined : (scope.messages.get(name) ?? findDeclared(scope.outer, name))
 }
 
-/** Two columns or states of a row often have equal schemas, which need one message. */
+/** Whether two structs can share one message. That is common, for example for a row's before and after images. */
 function isSame(one: Schema, other: Schema): boolean {
   return one === other || textOf(one) === textOf(other)
 }
@@ -240,8 +243,8 @@ function upperCamel(name: string): string {
 }
 
 /**
- * The numbers of the fields. A schema that was read from Protobuf has them. Otherwise they follow the order of the fields, or those that the fields have
- * already: records remain readable only as long as a number keeps its field.
+ * Assigns field numbers. A schema that came from Protobuf brings its own. Otherwise, existing fields keep their
+ * numbers, so that old records stay readable, and new fields are numbered in order.
  */
 function assignFieldNumbers(members: readonly Member[], known: Type | null): readonly number[] {
   const reserved = new Set(known === null ? [] : reservedNumbers(known))

@@ -5,7 +5,7 @@ import { DATE_MESSAGE, DECIMAL_MESSAGE, TIME_MESSAGE, TIMESTAMP_MESSAGE } from '
 
 const DAY_MS = 86_400_000
 
-/** A message that stands for a logical type. */
+/** A Protobuf message that represents a Connect logical type. */
 interface LogicalMessage {
   readonly name: string
   readonly schema: Schema
@@ -33,7 +33,7 @@ const date: LogicalMessage = {
   name: DATE,
   schema: { type: 'int32', name: DATE, version: 1 },
   read: ({ year, month, day }: { readonly year: number; readonly month: number; readonly day: number }) => {
-    // `Date.UTC` maps the years 0 to 99 to 1900 to 1999.
+    // Avoid `Date.UTC`, which treats the years 0–99 as 1900–1999.
     const start = new Date(0)
     start.setUTCFullYear(year, month - 1, day)
     return start.getTime() / DAY_MS
@@ -76,7 +76,7 @@ const decimal: LogicalMessage = {
   },
 }
 
-/** The digits of a number without leading zeros. */
+/** Counts a number's digits, excluding leading zeros. */
 function countDigits(text: string): number {
   return Math.max(1, text.replaceAll(/^[+-]?0*|\./g, '').length)
 }

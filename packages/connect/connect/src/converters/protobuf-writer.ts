@@ -11,10 +11,13 @@ export interface WriteOptions extends NullOptions {
   readonly zeroForNullElements: boolean
 }
 
-/** Turns the value of a connector into what protobufjs encodes. */
+/** Converts a Connect value to the form that protobufjs encodes. */
 type Write = (value: unknown) => unknown
 
-/** Writes the structs of a schema as a message. One that was not made for the schema may lack fields, which then must be null. */
+/**
+ * Creates a writer that converts structs to a message type. If the message lacks a field of the struct, that field must
+ * be null.
+ */
 export function messageWriter(schema: Schema, type: Type, nullOptions: WriteOptions): (value: unknown) => object {
   const members = messageMembers(schema).map((member) => ({
     ...member,
@@ -88,7 +91,9 @@ function mapWriter({ keys, values }: Schema, field: Field, nullOptions: WriteOpt
   return (value) => toEntries(value).map(([key, one]) => write({ key, value: one }))
 }
 
-/** In Protobuf both have their default when they are missing. */
+/**
+ * Returns the struct for a map entry. Key and value are optional, because Protobuf gives missing fields their defaults.
+ */
 function entrySchema(keys: Schema, values: Schema): Schema {
   const fields = [
     { name: 'key', schema: { ...keys, optional: true } },
@@ -97,7 +102,7 @@ function entrySchema(keys: Schema, values: Schema): Schema {
   return { type: 'struct', fields }
 }
 
-/** A `map<…>` of a schema that was not made by a converter. */
+/** Writes a native `map<…>` field, which occurs only in schemas that no converter generated. */
 function plainMapWriter(values: Schema, field: Field, nullOptions: WriteOptions): Write {
   const { keyType } = field as Field & { readonly keyType?: string }
   if (!field.map || keyType === undefined) return refuse({ type: 'map' }, field)
@@ -161,7 +166,7 @@ function integerWriter(type: string): Write {
     if (typeof value !== 'bigint' && !Number.isInteger(value)) return mismatch(value, type)
     const whole = BigInt(value as number)
     const fits = (isUnsigned ? BigInt.asUintN : BigInt.asIntN)(bits, whole) === whole
-    // Connect schemas have no unsigned 64-bit integers: the highest values are negative there.
+    // Accept negative values for unsigned 64-bit fields, because Connect represents the highest values that way.
     if (!fits && !(bits === 64 && isUnsigned && BigInt.asIntN(64, whole) === whole)) return mismatch(value, type)
     if (bits === 32 || (Number.isSafeInteger(Number(whole)) && fits)) return Number(whole)
     return {

@@ -17,9 +17,11 @@ const TLS_KEY = /^schema\.registry\.ssl\./
 const CLUSTER_KEY = /^(security|ssl|sasl)\./
 
 /**
- * Reads the registry settings of a connector's converters. `connection` is that of the connector. Every registry is trusted by the cluster's CA. Only the one in
- * `schema.registry.url` of the worker gets its credentials without being asked to, because any other may belong to a third party. Rejects with `MillraceError`
- * CONFIG_INVALID.
+ * Reads the registry settings of a connector's converters. `connection` is the connector's cluster connection. Rejects
+ * with `MillraceError` CONFIG_INVALID for invalid settings.
+ *
+ * The cluster's CA is trusted for every registry. Cluster credentials are sent implicitly only to the worker's
+ * `schema.registry.url`, because any other registry may belong to a third party.
  */
 export async function registryConnections(
   connector: Properties,
@@ -59,7 +61,8 @@ async function registryConnection(
   const inheriting = sources.filter((key) => /_INHERIT\s*$/i.test(settings[key] ?? ''))
   const sasl = passwordOrToken(connection.sasl) ?? undefined
   const tls = isShared ? connection.tls : withDefaultCas(connection.tls)
-  // `registryOptions` reads the cluster's credentials from settings, but these may come from code. Without any, it rejects the setting.
+  // If the connection has credentials, handle the `…_INHERIT` settings here. `registryOptions` would reject them,
+  // because it cannot see credentials that were passed in code.
   const options = await registryOptions(filter(settings, (key) => !sasl || !inheriting.includes(key)))
   if (inheriting.length > 0 && options.auth !== undefined)
     throw new MillraceError(
@@ -73,7 +76,7 @@ async function registryConnection(
   return { ...options, connection: isShared && sources.length === 0 ? { tls, sasl } : { tls } }
 }
 
-/** The registry of a third party may have the certificate of a public CA, and gets no client certificate. */
+/** Returns the TLS options for a third-party registry: also trust the public CAs, and send no client certificate. */
 function withDefaultCas(tls: ConnectionOptions['tls']): ConnectionOptions['tls'] {
   const ca = typeof tls === 'object' ? tls?.ca : undefined
   return ca === undefined ? undefined : { ca: [...getCACertificates('default'), ca].flat() }

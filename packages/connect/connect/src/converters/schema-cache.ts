@@ -9,7 +9,7 @@ export class SchemaCache<K extends object, V> {
     return this.values.get(key)?.get(topic)
   }
 
-  /** Concurrent callers share one result. */
+  /** Computes and caches a value. Concurrent callers share one result. */
   load(key: K, topic: string, make: () => Promise<V>): Promise<V> {
     const running = this.loading.get(key)?.get(topic)
     if (running !== undefined) return running

@@ -80,7 +80,7 @@ function subjectNameStrategy(config: RegistrySettings, part: ConvertedKey): 'top
   return STRATEGIES[config[`${part}.subject.name.strategy`].split('.').at(-1) ?? ''] ?? 'topic'
 }
 
-/** The registry that the settings name. */
+/** Creates a client for the configured schema registry. */
 function createRegistry(config: RegistrySettings, part: ConvertedKey): SchemaRegistry {
   const login = config['basic.auth.user.info'] ?? config['schema.registry.basic.auth.user.info'] ?? ''
   const [username = '', password = ''] = login.split(/:(.*)/s)
@@ -112,7 +112,7 @@ export class SchemaIds {
     this.registry = createRegistry(config, part)
   }
 
-  /** The subject of records with this name in a topic. */
+  /** Returns the subject for a topic and record name, according to the subject name strategy. */
   subject(topic: string, recordName: string | null): string {
     const strategy = subjectNameStrategy(this.config, this.part)
     if (strategy === 'topic') return `${topic}-${this.part}`
@@ -123,7 +123,7 @@ export class SchemaIds {
     return strategy === 'record' ? recordName : `${topic}-${recordName}`
   }
 
-  /** The schema that the settings require for a subject; null if it is that of the record. */
+  /** Returns the schema that the settings require for a subject, or null if each record's own schema is used. */
   async configuredSchema(subject: string): Promise<WrittenSchema | null> {
     const { registry, config } = this
     const given = config['use.schema.id']
@@ -146,7 +146,7 @@ export class SchemaIds {
     return (await this.registry.admin.find(subject, schema)) !== null
   }
 
-  /** The schema of a record, which is registered unless the settings forbid it. */
+  /** Registers a record's schema, or only looks it up if the settings forbid registration. */
   async register(subject: string, given: SchemaToRegister & { readonly schema: string }): Promise<WrittenSchema> {
     const { admin } = this.registry
     const schema: RegisteredSchema = { type: given.type ?? 'AVRO', text: given.schema, references: [] }
@@ -168,7 +168,7 @@ const LONG: Schema = Object.freeze({ type: 'int64' })
 const DOUBLE: Schema = Object.freeze({ type: 'float64' })
 const BYTES: Schema = Object.freeze({ type: 'bytes' })
 
-/** The schema of a simple value that has none; null for any other value. */
+/** Infers the schema of a schemaless primitive value. Returns null for other values. */
 export function inferSchema(value: unknown): Schema | null {
   if (typeof value === 'number') return Number.isSafeInteger(value) ? LONG : DOUBLE
   return value instanceof Uint8Array ? BYTES : (OF_TYPE[typeof value] ?? null)

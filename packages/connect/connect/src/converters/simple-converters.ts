@@ -27,7 +27,7 @@ export const bytesConverter: Converter = {
     if (value instanceof Uint8Array) return value
     throw new DataError(`Invalid schema type for ByteArrayConverter: ${schema?.type ?? typeof value}`)
   },
-  // A copy, because the bytes of a fetched record belong to a large buffer.
+  // Copy the bytes, so that they do not keep the large fetch buffer in memory.
   decode: (_topic, bytes) => ({ schema: OPTIONAL_BYTES, value: bytes === null ? null : Buffer.from(bytes) }),
 }
 
@@ -74,7 +74,10 @@ const NUMBERS: Readonly<Record<string, NumberFormat>> = {
   },
 }
 
-/** `LongConverter` and its relatives, with the bytes of Kafka's serializers; null for another name. */
+/**
+ * Returns a converter such as `LongConverter`, which is byte-compatible with Kafka's serializers. Null for an unknown
+ * name.
+ */
 export function numberConverter(name: string): Converter | null {
   if (name === 'BooleanConverter') return booleanConverter
   const format = NUMBERS[name]

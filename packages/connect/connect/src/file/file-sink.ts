@@ -46,7 +46,7 @@ function formatLine(value: unknown): string {
   return typeof value === 'string' ? value : JSON.stringify(value, losslessReplacer)
 }
 
-/** 64-bit integers keep all their digits, and maps their entries. */
+/** A JSON replacer that preserves 64-bit integers and the entries of a `Map`. */
 function losslessReplacer(_: string, value: unknown): unknown {
   if (value instanceof Map) return Object.fromEntries(value as Map<string, unknown>)
   return typeof value === 'bigint' ? (JSON as ExactJson).rawJSON(String(value)) : value

@@ -21,9 +21,9 @@ const CONFIG = {
 
 const POLL_MS = 250
 const CHUNK_BYTES = 64 * 1024
-/** No broker accepts a larger record. */
+/** The maximum line length. No broker accepts a larger record. */
 const MAX_LINE_BYTES = 100 * 2 ** 20
-/** The end of the previous line stays in the buffer, because the LF of a CR LF may be written later. */
+/** How many bytes of the previous line stay in the buffer, because the LF of a CRLF may be written later. */
 const LOOKBEHIND_BYTES = 2
 const NOT_UTF_8 = 'lines that are not in UTF-8 are read as Windows-1252'
 
@@ -74,7 +74,7 @@ class FileSourceTask implements SourceTask<ConfigOf<typeof CONFIG>> {
     if (await this.read()) return this.lines()
     await pause(POLL_MS, { signal: this.context.signal })
     if (!(await this.isReplaced())) return []
-    // The old file may have got its last lines meanwhile.
+    // Read the old file once more before switching, because lines may have been appended in the meantime.
     return (await this.read()) ? this.lines() : [await this.restart()]
   }
 
@@ -88,7 +88,7 @@ class FileSourceTask implements SourceTask<ConfigOf<typeof CONFIG>> {
     const opened = await this.file.stat({ bigint: true })
     if (opened.isFile() && opened.size < this.readEnd) return true
     const named = await stat(this.context.config.file, { bigint: true }).catch(() => null)
-    // While the new file is empty, its writer may still use the old one.
+    // Do not switch while the new file is empty, because the writer may still be using the old one.
     return named !== null && named.size > 0 && (named.ino !== opened.ino || named.dev !== opened.dev)
   }
 
@@ -105,7 +105,7 @@ class FileSourceTask implements SourceTask<ConfigOf<typeof CONFIG>> {
     return { sourcePartition: { filename }, sourceOffset: { position: 0 } }
   }
 
-  /** Returns false if there is nothing new. */
+  /** Reads more of the file into the buffer. Returns false if there is nothing new. */
   private async read(): Promise<boolean> {
     const { file: path } = this.context.config
     try {
@@ -121,7 +121,7 @@ class FileSourceTask implements SourceTask<ConfigOf<typeof CONFIG>> {
         `${path} has a line with more than 100 MiB, which no broker accepts. Split it, or name another file.`,
       )
     const end = this.bufferStart + length
-    // A long line is copied with each part that is read, so the parts grow with it.
+    // Grow the read size with the buffer, because each read copies the whole incomplete line.
     const size = Math.max(CHUNK_BYTES, length)
     const { bytesRead, buffer } = await this.file.read(Buffer.alloc(size), 0, size, end)
     this.buffer = Buffer.concat([this.buffer, buffer.subarray(0, bytesRead)])
@@ -133,14 +133,15 @@ class FileSourceTask implements SourceTask<ConfigOf<typeof CONFIG>> {
     return bytesRead > 0
   }
 
-  /** The complete lines that were read. */
+  /** Converts the complete lines in the buffer to records. */
   private lines(): readonly SourceRecord[] {
     const { topic, file: filename, 'batch.size': max } = this.context.config
     const { bufferStart } = this
     const decoder = new LineDecoder(this.head)
     const records: SourceRecord[] = []
     while (records.length < max) {
-      // An offset of Kafka's connector or of an earlier release can be in the middle of a UTF-16 line end.
+      // Align to a code unit: an offset from Kafka's connector or an earlier release can point into a UTF-16 line
+      // ending.
       const line = decoder.line(this.buffer, this.position + (this.position % decoder.unitBytes) - bufferStart)
       if (line === null) break
       if (line.isWindows1252 && !this.hasWindows1252)

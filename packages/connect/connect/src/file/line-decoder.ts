@@ -54,7 +54,10 @@ export class LineDecoder {
   }
 }
 
-/** Loggers cut long lines, also within a character. In Windows-1252, few bytes beyond ASCII happen to be valid UTF-8. */
+/**
+ * Whether an invalid line is damaged UTF-8 rather than Windows-1252. Loggers can truncate a line in mid-character, but
+ * its other characters still decode, which is rare for Windows-1252 text.
+ */
 function isDamagedUtf8(line: Buffer): boolean {
   const beyondAscii = line.toString().replaceAll(/\p{ASCII}+/gu, '')
   return beyondAscii.replaceAll('\uFFFD', '').length > beyondAscii.length / 2

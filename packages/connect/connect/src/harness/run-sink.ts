@@ -13,13 +13,13 @@ import { SinkDelivery } from '../tasks/sink-delivery.ts'
 import { errorHandling, type HarnessOptions, TaskContexts, type TaskReports } from './task-contexts.ts'
 
 export interface SinkRunOptions extends HarnessOptions {
-  /** The topic descriptions that tasks get. Default: any name is a topic with one partition. */
+  /** The results of `context.topic`, by name. By default, every topic exists and has one partition. */
   readonly topics?: Readonly<Record<string, TopicDescription>>
-  /** The origins that tasks get. Default: no partition is a copy. */
+  /** Provides the results of `context.origin`. By default, no partition was migrated. */
   readonly origin?: (partition: TopicPartition) => PartitionOrigin | null
 }
 
-/** A record for a sink. What is missing is filled in: partition 0, the next offset, the current time, no key and no headers. */
+/** A record to pass to a sink. It defaults to partition 0, the next offset, the current time, no key and no headers. */
 export interface RecordToPut {
   readonly topic: string
   readonly value: Data
@@ -48,7 +48,7 @@ export interface SinkRun extends AsyncDisposable {
   readonly sought: readonly SinkOffset[]
   /** Delivers records to the task; new partitions are opened first. */
   put(records: readonly RecordToPut[]): Promise<void>
-  /** The offsets up to which everything is stored, of the partitions where they have changed. */
+  /** Flushes the task, and returns the stored offset of each partition that has advanced. */
   flush(): Promise<readonly SinkOffset[]>
   /** Revokes partitions, by default all. */
   close(partitions?: readonly TopicPartition[]): Promise<readonly SinkOffset[]>
@@ -87,7 +87,7 @@ export async function runSink<Keys extends ConfigKeys>(
     },
     topic: async (name: string) => options.topics?.[name] ?? { id: `id-of-${name}`, partitions: 1 },
     origin: async (partition: TopicPartition) => options.origin?.(partition) ?? null,
-    // The test decides when it calls `flush`.
+    // Ignore commit requests, because the test decides when to call `flush`.
     requestCommit: () => undefined,
     certainty: async () => undefined,
   }

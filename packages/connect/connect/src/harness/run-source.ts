@@ -17,9 +17,12 @@ export interface SourceRun extends AsyncDisposable {
   readonly reports: TaskReports
   /** @deprecated Use `reports`. */
   readonly told: TaskReports
-  /** The input that the tasks have rejected, and that the settings have skipped. */
+  /** The input that the tasks rejected and the error settings allowed to be skipped. */
   readonly rejected: readonly { readonly position: SourcePosition; readonly error: unknown }[]
-  /** The committed offsets: those of the records that `take` has returned, and the positions before the next one. */
+  /**
+   * The committed offsets. They cover the records that `take` has returned, and any offset-only items directly after
+   * them.
+   */
   readonly offsets: readonly SourcePosition[]
   /** Waits for the next records. The next call, or `commit`, treats them as written to their topics. Rejects if a task fails, or after `timeoutMs` (30 s). */
   take(count: number, timeoutMs?: number): Promise<readonly SourceRecord[]>
@@ -123,7 +126,7 @@ class HarnessedSource implements SourceRun {
   }
 
   async commit(): Promise<void> {
-    // Positions that precede the next record are taken with the record before them.
+    // Also commit the offset-only items that come before the next record.
     const next = this.ready.findIndex(({ item }) => isRecord(item))
     this.taken.push(...this.ready.splice(0, next < 0 ? this.ready.length : next))
     this.notifyChange()
@@ -147,7 +150,7 @@ class HarnessedSource implements SourceRun {
     await this.stop()
   }
 
-  /** The task waits while there are many records that the test has not taken. */
+  /** Queues a task's items, and blocks the task while too many records are waiting for the test. */
   private async deliver(items: readonly SourceItem[], of: TaskOfRun): Promise<void> {
     this.ready.push(...items.map((item) => ({ item, of })))
     this.notifyChange()

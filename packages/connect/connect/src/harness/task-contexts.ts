@@ -20,7 +20,7 @@ export interface TaskReports {
   /** The last status text of each task. */
   readonly statuses: readonly string[]
   readonly gauges: ReadonlyMap<string, number>
-  /** How often tasks have asked for new task configurations. */
+  /** How many times the tasks have requested new task configurations. */
   readonly taskConfigRequests: number
 }
 

@@ -69,7 +69,10 @@ function addReadRoutes({ server, worker }: RouteDeps): void {
   })
 }
 
-/** A new connector has no status yet, and one that is being deleted has none any more. The list of the others does not fail because of them. */
+/**
+ * Omits a connector without a status, instead of failing the whole list. That happens while it is being created or
+ * deleted.
+ */
 function withoutMissing(error: unknown): readonly [] {
   if (error instanceof RestError && error.status === 404) return []
   throw error
@@ -186,7 +189,7 @@ function newConnector(body: unknown): {
   return { name: called, config: sameName(called, given), ...(target !== undefined && { target }) }
 }
 
-/** The name in the configuration, if there is one, must be the one in the request. */
+/** Checks that the configuration's `name`, if it has one, matches the name in the request. */
 function sameName(name: string, config: Properties): Properties {
   if (config['name'] === undefined || config['name'].trim() === name.trim()) return config
   throw new RestError(
@@ -205,7 +208,10 @@ function taskParam(request: FastifyRequest): number {
   return Number(task)
 }
 
-/** `unknown` is the message prefix when there is no such connector. Kafka Connect has one for each kind of request. */
+/**
+ * Returns the requested connector, or throws a 404. `unknown` is the error message prefix, which varies by endpoint in
+ * Kafka Connect.
+ */
 export function requireConnector(worker: RestWorker, request: FastifyRequest, unknown?: string): StoredConnector {
   const name = nameParam(request)
   if (unknown !== undefined && worker.configs.get(name) === null) throw new RestError(404, unknown + name)
@@ -259,7 +265,10 @@ async function connectorStatus(worker: RestWorker, name: string): Promise<Connec
   return { name, connector: toInstanceState(connector), tasks, type: await connectorType(worker, stored.config) }
 }
 
-/** While the worker is denied its group or its topics, the stored statuses are out of date. */
+/**
+ * Returns a failure status if the worker is denied its group or internal topics, because the stored statuses are then
+ * stale.
+ */
 function deniedStatus({ denials, secrets, url }: RestWorker): Omit<Status, 'generation'> | null {
   const error = denials.current
   if (error === null) return null
@@ -270,7 +279,7 @@ function toInstanceState({ state, worker_id, trace, detail }: Omit<Status, 'gene
   return { state, worker_id, ...(typeof trace === 'string' && { trace }), ...(detail !== undefined && { detail }) }
 }
 
-/** The status as it becomes with this request. */
+/** Returns the status with the instances that this request restarts marked as restarting. */
 function markRestarting(status: ConnectorState, { includeTasks, onlyFailed }: RestartRequest): ConnectorState {
   const changed = <Part extends InstanceState>(part: Part): Part =>
     onlyFailed && part.state !== 'FAILED' ? part : { ...part, state: 'RESTARTING' }

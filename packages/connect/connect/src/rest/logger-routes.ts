@@ -3,7 +3,7 @@ import { asObject } from './request-properties.ts'
 import { RestError } from './rest-error.ts'
 import type { RouteDeps } from './route-deps.ts'
 
-/** Shows and changes log levels, of this worker or of all (`scope=cluster`). */
+/** Shows and changes the log levels of this worker, or of all workers with `scope=cluster`. */
 export function addLoggerRoutes({ server, worker }: RouteDeps): void {
   const { levels } = worker
   server.get('/admin/loggers', async () => levels.all)

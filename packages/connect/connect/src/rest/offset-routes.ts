@@ -22,7 +22,7 @@ export function addOffsetRoutes({ server, worker, rest }: RouteDeps): void {
     const stored = requireConnector(worker, request)
     const { kind } = await requirePlugin(worker, stored)
     const offsets = kind === 'sink' ? await sinkOffsets(worker, stored) : await sourceOffsets(worker, stored)
-    // Fastify cannot serialize numbers beyond JavaScript's safe range.
+    // Serialize the response here, because Fastify cannot handle integers beyond JavaScript's safe range.
     return reply.type('application/json').send(anyJson({ offsets }))
   })
   server.patch(
@@ -57,7 +57,10 @@ async function requirePlugin({ plugins }: RestWorker, { config }: StoredConnecto
   return connector
 }
 
-/** Offsets that a running task commits would overwrite the new ones. */
+/**
+ * Requires a stopped connector, and waits for its tasks to end. A running task's commits would overwrite the new
+ * offsets.
+ */
 async function hasEnded(
   { assignments }: RestWorker,
   { name, target, tasks, committedAt }: StoredConnector,
@@ -90,7 +93,7 @@ async function sourceOffsets({ offsets }: RestWorker, { name }: StoredConnector)
 }
 
 async function resetSource({ offsets }: RestWorker, { name }: StoredConnector): Promise<void> {
-  // Another worker may just have written the last ones.
+  // Catch up first, because another worker may have just written offsets.
   await offsets.readToEnd()
   const positions = offsets.all(name).map(({ sourcePartition }) => ({ sourcePartition, sourceOffset: null }))
   if (positions.length > 0) await offsets.topic.write(offsets.toRecords(name, positions))
@@ -115,7 +118,7 @@ async function alterSource(
   await store.topic.write(store.toRecords(name, positions))
 }
 
-/** Acts on the consumer group of a sink, as the user of that connector. */
+/** Runs an admin operation on a sink's consumer group, with that connector's credentials. */
 async function withGroup<T>(
   worker: RestWorker,
   stored: StoredConnector,

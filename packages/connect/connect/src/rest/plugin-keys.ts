@@ -3,7 +3,7 @@ import type { Properties } from '../connector.ts'
 import { findConverter } from '../converters/converters.ts'
 import { aliases, findClass, PREDICATES, TRANSFORMATIONS } from '../transforms/chain.ts'
 
-/** The keys of the transformations, predicates and converters that a configuration names. */
+/** Returns the configuration keys of the transformations, predicates and converters that a connector uses. */
 export function pluginKeys(properties: Properties): ConfigKeys {
   return {
     ...aliasKeys('transforms', aliases(properties['transforms']), properties),

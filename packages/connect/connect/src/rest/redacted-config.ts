@@ -5,13 +5,16 @@ import type { RestWorker } from './rest-worker.ts'
 import { pluginKeys } from './plugin-keys.ts'
 import { RestError } from './rest-error.ts'
 
-/** The configuration of a connector or a task for a response. References to secrets remain, because they reveal nothing. */
+/**
+ * Redacts the secrets in a connector or task configuration for a response. References to secrets are kept, because they
+ * reveal nothing.
+ */
 export async function redactConfig({ plugins }: Pick<RestWorker, 'plugins'>, config: Properties): Promise<Properties> {
   const connector = await plugins.find(config['connector.class'] ?? '')
   return redactProperties(config, { ...connector?.config, ...pluginKeys(config) })
 }
 
-/** The same for a configuration without a connector. */
+/** Redacts the secrets in a configuration without looking up its connector. */
 export function redactProperties(config: Properties, keys: ConfigKeys = {}): Properties {
   return Object.fromEntries(Object.entries(config).map(([key, value]) => [key, redactValue(key, value, keys)]))
 }
@@ -21,7 +24,7 @@ export function redactValue(key: string, value: string, keys: ConfigKeys): strin
   return value === '' || isReference(value) ? value : HIDDEN
 }
 
-/** A configuration that was shown, changed and sent back, with the secrets that the connector has. */
+/** Restores the stored secrets in a redacted configuration that a client has edited and sent back. */
 export function withSecrets({ configs }: Pick<RestWorker, 'configs'>, name: string, given: Properties) {
   const stored = configs.get(name)?.config ?? {}
   const entries = Object.entries(given).map(([key, value]) => {

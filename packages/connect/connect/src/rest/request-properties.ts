@@ -3,14 +3,16 @@ import type { Properties } from '../connector.ts'
 import { anyJson } from '../converters/json-values.ts'
 import { RestError } from './rest-error.ts'
 
-/** The settings in the body of a request. Null omits one. */
+/** Parses the settings in a request body. Settings with a null value are omitted. */
 export function parseProperties(value: unknown): Properties {
   return Object.fromEntries(
     Object.entries(asObject(value)).flatMap(([key, one]) => (one === null ? [] : [[key, settingText(key, one)]])),
   )
 }
 
-/** A setting as text. Lists are joined as connectors read them, with commas. Objects, and lists with objects, remain JSON. */
+/**
+ * Converts a JSON setting to text. Lists are joined with commas. Objects, and lists that contain objects, remain JSON.
+ */
 export function settingText(key: string, value: unknown): string {
   if (typeof value === 'string' || typeof value === 'number') return String(value)
   if (!Array.isArray(value) || value.some(isObject)) return anyJson(value)

@@ -35,7 +35,10 @@ const ADVICE = {
   origin: 'To allow this origin, set access.control.allow.origin of the workers.',
 }
 
-/** Kafka Connect's REST API. Every worker serves all requests: it forwards to the leader, or to the owner of a task, those that it cannot handle itself. */
+/**
+ * Kafka Connect's REST API. Every worker accepts all requests, and forwards them to the leader or a task's owner if
+ * necessary.
+ */
 export class RestServer {
   private readonly worker: RestWorker
   private readonly authenticator: ClusterAuthenticator | null
@@ -51,7 +54,7 @@ export class RestServer {
     this.servers = this.listeners.map(({ routes }) => this.create(routes))
   }
 
-  /** Resolves with the URL that is advertised to other workers. */
+  /** Starts listening, and resolves with the URL to advertise to other workers. */
   async listen(): Promise<string> {
     const { 'rest.advertised.host.name': name, 'rest.advertised.port': port } = this.worker.config
     const addresses = this.listeners.map(({ address }) => parseAddress(address))
@@ -102,7 +105,7 @@ export class RestServer {
   requestPlan(connector: string): void {
     const { assignments, configs, log } = this.worker
     if (assignments.isLeader) return this.worker.plan(connector)
-    // Through the topic, because the worker has no credentials for the REST API of the leader.
+    // Send the request through the config topic, because this worker has no credentials for the leader's REST API.
     configs
       .requestRestart({ connector, includeTasks: false, onlyFailed: false })
       .catch((error: unknown) =>
@@ -110,7 +113,7 @@ export class RestServer {
       )
   }
 
-  /** The handler runs on the leader of the workers, which alone changes connectors. */
+  /** Wraps a handler so that it runs on the leader, the only worker that may change connectors. */
   onLeader(handler: Handler): Handler {
     return async (request, reply) => {
       const { assignments } = this.worker
@@ -140,7 +143,7 @@ export class RestServer {
     const location = response.headers.get('location')
     if (location !== null) reply.header('location', location)
     const text = await response.text()
-    // The next response of this worker must reflect the change.
+    // Catch up with the config topic, so that this worker's next response reflects the change.
     if (method !== 'GET' && response.ok) await this.worker.configs.topic.readToEnd().catch(() => undefined)
     reply.code(response.status)
     return text === '' ? reply.send() : reply.type('application/json').send(text)
@@ -152,7 +155,7 @@ export class RestServer {
       forceCloseConnections: true,
       frameworkErrors: handleBadUrl,
       requestTimeout: REQUEST_MS,
-      // Debezium's tutorial sends connectors to /connectors/.
+      // Allow a trailing slash, because Debezium's tutorial posts to /connectors/.
       routerOptions: { ignoreTrailingSlash: true },
     })
     server.addHook('onRequest', async ({ headers, url }) => {
@@ -169,7 +172,8 @@ export class RestServer {
     server.addHook('onRequest', async () => {
       if (!this.worker.isReady) throw new RestError(503, 'The worker is still starting')
     })
-    // Tools send the content type also without a body. Numbers keep all their digits, because offsets can have more than JavaScript's.
+    // Accept an empty JSON body, which some tools send. Parse numbers exactly, because offsets can exceed JavaScript's
+    // safe range.
     server.addContentTypeParser('application/json', { parseAs: 'string' }, (_, body, done) => {
       try {
         done(null, body === '' ? undefined : decodeValue(null, parseExactly(body.toString())))
@@ -197,7 +201,10 @@ interface Listener {
 
 const ROUTES = [addWorkerRoutes, addPluginRoutes, addConnectorRoutes, addOffsetRoutes, addVerifyRoutes]
 
-/** As in Kafka Connect, log levels are only at `admin.listeners` if the settings have these. */
+/**
+ * Returns the configured listeners. As in Kafka Connect, if `admin.listeners` is set, only those listeners serve log
+ * levels.
+ */
 function configuredListeners({ listeners, 'admin.listeners': admin }: RestWorker['config']): readonly Listener[] {
   const own = listeners.map((address) => {
     const hasLevels = admin === null || admin.includes(address)
@@ -207,7 +214,7 @@ function configuredListeners({ listeners, 'admin.listeners': admin }: RestWorker
   return [...own, ...others.map((address) => ({ address, routes: [addLoggerRoutes] }))]
 }
 
-/** Probes have no credentials, and load balancers send them with any hostname. */
+/** Whether a request is a health probe. Probes have no credentials, and load balancers send them with any hostname. */
 function isProbe(url: string): boolean {
   return /^\/health\/?(?:\?|$)/.test(url)
 }
@@ -215,7 +222,7 @@ function isProbe(url: string): boolean {
 function toErrorResponse(error: unknown): { readonly status: number; readonly message: string } {
   if (error instanceof RestError) return error
   const { statusCode, message } = error as { readonly statusCode?: number; readonly message?: string }
-  // A secret that a configuration refers to is missing.
+  // CONFIG_INVALID means that the configuration references a missing secret, which is a client error.
   if (error instanceof MillraceError && error.code === 'CONFIG_INVALID') return { status: 400, message: error.message }
   if (error instanceof KafkaError || error instanceof MillraceError) return { status: 500, message: error.message }
   return { status: statusCode ?? 500, message: message ?? String(error) }
@@ -235,7 +242,7 @@ function parseAddress(address: string): { readonly host: string; readonly port: 
   return { host: host === '' ? '::' : host, port: Number(port) }
 }
 
-/** Other workers cannot connect to an address such as 0.0.0.0, on which a worker listens on all interfaces. */
+/** Returns the hostname instead of a wildcard address such as 0.0.0.0, which other workers cannot connect to. */
 function advertisedHost(host: string): string {
   return host === '::' || host === '0.0.0.0' ? hostname() : host
 }

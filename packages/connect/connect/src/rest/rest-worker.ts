@@ -11,7 +11,7 @@ import type { ConfigStore } from '../state/config-store.ts'
 import type { OffsetStore } from '../state/offset-store.ts'
 import type { StatusStore } from '../state/status-store.ts'
 
-/** The worker that the REST API shows and changes. */
+/** The parts of a worker that the REST API uses. */
 export interface RestWorker {
   readonly config: WorkerConfig
   readonly log: Logger
@@ -19,18 +19,18 @@ export interface RestWorker {
   readonly secrets: Secrets
   readonly providers: ConfigProviders
   readonly plugins: RestPlugins
-  /** For the cluster with the topics of the workers. */
+  /** The client for the cluster that holds the workers' internal topics. */
   readonly client: Client
-  /** For the topics and groups of connectors. */
+  /** Provides the clients for connectors' topics and groups. */
   readonly connections: Connections
   readonly denials: Pick<WorkerDenials, 'current'>
   readonly configs: ConfigStore
   readonly statuses: StatusStore
   readonly offsets: OffsetStore
   readonly budget: { readonly usedBytes: number; readonly limit: number }
-  /** Whether it has begun to join its group, so that it can serve requests. */
+  /** Whether the worker has started to join its group, and can serve requests. */
   readonly isReady: boolean
-  /** Whether it has left its group because of an error, and runs no more tasks. */
+  /** Whether the worker has left its group because of an error, and no longer runs tasks. */
   readonly hasFailed: boolean
   /** The advertised URL of this worker's REST API. */
   readonly url: string
@@ -44,7 +44,7 @@ interface RestPlugins {
   all(): Promise<readonly Connector[]>
 }
 
-/** Which tasks the worker has, and who has the others. */
+/** The assignment of tasks to this worker and the other workers. */
 interface RestAssignments {
   readonly isLeader: boolean
   /** The URL of the leader; null while there is none. */
@@ -52,11 +52,11 @@ interface RestAssignments {
   readonly tasks: readonly RestTask[]
   /** The URL of the worker that has a task; null if none has it. */
   ownerOf(connector: string, task: number): string | null
-  /** Null if another worker has the task. */
+  /** Returns a task's runner, or null if another worker owns the task. */
   runner(connector: string, task: number): { restart(): void } | null
   /** Resolves when the workers have a leader, or after the timeout. */
   waitForLeader(timeoutMs: number): Promise<void>
-  /** Resolves when every worker runs only tasks that were configured before this offset of the config topic. */
+  /** Resolves when every worker has read the config topic up to this offset, and stopped its outdated tasks. */
   everyoneHasSeen(offset: number): Promise<void>
 }
 

@@ -3,7 +3,6 @@ import type { RestWorker } from './rest-worker.ts'
 
 export type Handler = (request: FastifyRequest, reply: FastifyReply) => unknown
 
-/** What the functions that add routes get. */
 export interface RouteDeps {
   readonly server: FastifyInstance
   readonly worker: RestWorker

@@ -14,7 +14,7 @@ import { pluginKeys } from './plugin-keys.ts'
 import { RestError } from './rest-error.ts'
 import { redactProperties, redactValue } from './redacted-config.ts'
 
-/** A key as consoles show it. */
+/** The definition of a configuration key, in the format that consoles display. */
 export interface KeyDefinition {
   readonly name: string
   readonly type: string
@@ -77,7 +77,7 @@ export async function validateConfig(
   return { name: connectorClassName(connector), error_count: errors.size, groups: [...groups], configs }
 }
 
-/** Throws the error of a request that has an invalid configuration. */
+/** Validates a configuration, and throws a REST error if it is invalid. */
 export async function checkConfig(worker: RestWorker, config: Properties): Promise<void> {
   const name = config['connector.class']
   if (name === undefined) throw withoutClass(config)
@@ -139,7 +139,7 @@ function toKeyValue(
   }
 }
 
-/** A converter needs no registry URL if the worker has one. */
+/** Makes the worker's registry URL the default for converters. */
 function registryDefaults({ config }: RestWorker): Properties {
   const url = config.properties[REGISTRY_URL]
   if (url === undefined) return {}
@@ -169,7 +169,10 @@ function nameProblems(name: string | undefined): readonly ConfigProblem[] {
   return [{ key: 'name', message: `Invalid value ${name} for configuration name: ${problem}` }]
 }
 
-/** The keys of transformations are checked together with all others, and when the transformations are made. */
+/**
+ * Removes duplicate problems. Transformation keys are validated twice: with all other keys, and when the
+ * transformations are created.
+ */
 function deduplicate(problems: readonly ConfigProblem[]): ConfigProblem[] {
   return [...new Map(problems.map((problem) => [`${problem.key} ${problem.message}`, problem])).values()]
 }
@@ -213,7 +216,7 @@ function neither(key: string): ConfigProblem {
   return { key, message: 'Must configure one of topics or topics.regex' }
 }
 
-/** Security settings that cannot be honoured. The message of such an error begins with the key. */
+/** Reports invalid client security settings. Each error message starts with the offending key. */
 async function connectionProblems(
   { connections }: RestWorker,
   connector: Connector,
@@ -229,7 +232,7 @@ async function connectionProblems(
   }
 }
 
-/** The connector's own validation, for example that its database responds. */
+/** Runs the connector's own validation, for example that its database responds. */
 async function connectorProblems(connector: Connector, properties: Properties): Promise<readonly ConfigProblem[]> {
   const { values } = parseConfig(connector.config, properties)
   const signal = AbortSignal.timeout(VALIDATION_MS)
@@ -237,7 +240,7 @@ async function connectorProblems(connector: Connector, properties: Properties): 
   return connector.kind === 'source' ? [...found, ...transactionProblems(connector, properties)] : found
 }
 
-/** Transactional guarantees that the connector cannot provide. */
+/** Reports settings that request transactional guarantees that the connector cannot provide. */
 function transactionProblems(connector: SourceConnector, properties: Properties): readonly ConfigProblem[] {
   const { values } = parseConfig(connector.config, properties)
   const isRequired = properties['exactly.once.support'] === 'required'

@@ -12,7 +12,7 @@ import type { RouteDeps } from './route-deps.ts'
 const PROGRESS_MS = 1_000
 const TIMEOUT_SECONDS = 60
 const MAX_TIMEOUT_SECONDS = 86_400
-/** Each has its own memory, files and connection. */
+/** The maximum number of concurrent verifications. Each needs its own memory, files and connection. */
 const MAX_CONCURRENT = 4
 
 /** Verifies a connector on this worker. The response has a line of JSON each second, and the verification is canceled when the caller disconnects. */
@@ -44,7 +44,7 @@ export function addVerifyRoutes({ server, worker }: RouteDeps): void {
     const session = new Session({ clients, signal: stopController.signal, timeoutMs, rest, isReconfigured })
     const answer = new PassThrough()
     const formatLine = (line: VerifyLine): string => `${JSON.stringify(line, hidden)}\n`
-    // Keys are data of the user, and may look like a password by chance.
+    // Redact only error texts. Row keys are user data, and could match a secret by coincidence.
     const hidden = (field: string, value: unknown): unknown =>
       field === 'reason' || field === 'error' ? worker.secrets.redact(String(value)) : value
     const sendProgress = (): void =>

@@ -2,7 +2,7 @@ import { Exposition, type MetricSample, addBuildInfo, COMMIT, VERSION } from '@m
 import type { RouteDeps } from './route-deps.ts'
 import type { RestWorker } from './rest-worker.ts'
 
-/** The version of Kafka Connect whose API this is: tools ask for it. */
+/** The Kafka Connect version that this API is compatible with. Tools check it. */
 const API_VERSION = '4.3.1'
 
 const HEALTHY = { status: 'healthy', message: 'Worker has completed startup and is ready to handle requests.' }

@@ -29,7 +29,7 @@ const CONSUMER: Readonly<Record<string, readonly [keyof GroupConsumerOptions, Re
   'session.timeout.ms': ['sessionTimeoutMs', whole],
 }
 
-/** The options that `producer.…` of the worker and `producer.override.…` of the connector ask for. */
+/** Builds the producer options from the worker's `producer.…` and the connector's `producer.override.…` settings. */
 export function producerOptions(worker: Properties, connector: Properties): ProducerOptions {
   return {
     ...toClientOptions(PRODUCER, worker, 'producer.'),
@@ -60,7 +60,7 @@ export function sinkGroupId(connector: string, properties: Properties): string {
 /** Consumer settings that have an effect, although they are not options of this client. */
 const OF_SINKS = ['group.id', 'max.poll.records']
 
-/** Settings of the client that have no effect here. */
+/** Returns the connector's client overrides that have no effect. */
 export function withoutOption(connector: Properties): readonly string[] {
   const known: Readonly<Record<string, readonly string[]>> = {
     producer: Object.keys(PRODUCER),

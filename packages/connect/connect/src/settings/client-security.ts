@@ -1,14 +1,20 @@
-// The TLS and SASL settings of a worker and of its connectors. One that would have no effect is an error: the client would connect as another user, or
-// less securely, than the configuration specifies.
+// The TLS and SASL settings of a worker and its connectors. A setting that would be ignored is an error, because the
+// client would connect as the wrong user or less securely than configured.
 import { MillraceError, nearestName } from '@millrace/base'
 import { clientConfig, type ConnectionOptions } from '@millrace/client'
 import type { Properties } from '../connector.ts'
 
-/** The clients of a connector: for the records of sources and dead letters, for those of sinks, and for creating topics and changing offsets. */
+/**
+ * A connector's clients. The producer writes source records and dead letters, the consumer reads for sinks, and the
+ * admin client creates topics and changes offsets.
+ */
 export const CLIENT_ROLES = ['producer', 'consumer', 'admin'] as const
 export type ClientRole = (typeof CLIENT_ROLES)[number]
 
-/** How a client connects, and the settings that say so, of which another client can override some. */
+/**
+ * A client's connection options, with the settings that they came from, so that another client can override some of
+ * them.
+ */
 export interface Login {
   readonly options: ConnectionOptions
   readonly settings: Properties
@@ -18,12 +24,15 @@ const PROTOCOL = 'security.protocol'
 const JAAS = 'sasl.jaas.config'
 const OAUTH_CLIENT = 'sasl.oauthbearer.client.credentials.'
 
-/** Whether a setting without its prefix is about TLS or SASL. A misspelled `security.protocol` counts, so that `clientConfig` rejects it. */
+/**
+ * Whether an unprefixed key is a TLS or SASL setting. A misspelled `security.protocol` counts too, so that
+ * `clientConfig` rejects it.
+ */
 export function isSecurityKey(key: string): boolean {
   return /^(security|ssl|sasl)\./.test(key) || nearestName(key, [PROTOCOL], 2) !== null
 }
 
-/** The security settings after a prefix, without it. */
+/** Returns the security settings that start with a prefix, with the prefix removed. */
 export function securitySettings(properties: Properties, prefix: string): Properties {
   const own = Object.entries(properties).filter(
     ([key]) => key.startsWith(prefix) && isSecurityKey(key.slice(prefix.length)),
@@ -31,19 +40,22 @@ export function securitySettings(properties: Properties, prefix: string): Proper
   return Object.fromEntries(own.map(([key, value]) => [key.slice(prefix.length), value]))
 }
 
-/** The login of connection options from code. */
+/** Creates a login from connection options that were passed in code. */
 export function loginFromOptions(options: ConnectionOptions): Login {
   const { tls, sasl } = options
   const protocol = `${sasl ? 'SASL_' : ''}${tls ? 'SSL' : 'PLAINTEXT'}`
   return { options, settings: { [PROTOCOL]: protocol, ...(sasl && { 'sasl.mechanism': sasl.mechanism }) } }
 }
 
-/** `base` with the security settings after `prefix`; null if there are none. Rejects with `MillraceError` CONFIG_INVALID. */
+/**
+ * Applies the security settings under `prefix` to `base`. Returns null if there are none, and rejects with
+ * `MillraceError` CONFIG_INVALID if they are invalid.
+ */
 export async function overriddenLogin(base: Login, properties: Properties, prefix: string): Promise<Login | null> {
   const own = securitySettings(properties, prefix)
   const keys = Object.keys(own)
   if (keys.length === 0) return null
-  // An inherited OAuth client would take precedence over that of the overriding JAAS setting.
+  // If the JAAS setting is overridden, drop the inherited OAuth client settings, which would otherwise take precedence.
   const inherited = Object.entries(base.settings).filter(([key]) => !(JAAS in own && key.startsWith(OAUTH_CLIENT)))
   const settings = { ...Object.fromEntries(inherited), ...own }
   const { tls, sasl } = await clientConfig(settings).catch((error: MillraceError) => {
@@ -63,7 +75,10 @@ export async function overriddenLogin(base: Login, properties: Properties, prefi
   return { settings, options: { ...base.options, tls: keepsTls ? base.options.tls : tls, sasl } }
 }
 
-/** Credentials for another cluster must not be sent to that of the worker. */
+/**
+ * Rejects a `bootstrap.servers` override for another cluster, whose credentials must not be sent to the worker's
+ * cluster.
+ */
 function checkSameCluster({ bootstrap }: ConnectionOptions, properties: Properties, prefix: string): void {
   const key = `${prefix}bootstrap.servers`
   const addresses = properties[key]?.split(',').map((address) => address.trim())
@@ -74,8 +89,8 @@ function checkSameCluster({ bootstrap }: ConnectionOptions, properties: Properti
 }
 
 /**
- * Finds a security setting whose prefix is misspelled or belongs into the other kind of configuration, and returns what is wrong with it. `infix` is what
- * follows the role in this configuration.
+ * Finds a security setting with a misspelled prefix, or one that confuses worker and connector prefixes, and describes
+ * the problem. `infix` is what must follow the role: `override.` for a connector, and nothing for a worker.
  */
 export function misplacedSecurity(
   keys: readonly string[],

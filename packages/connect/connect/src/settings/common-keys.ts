@@ -220,7 +220,10 @@ export const SINK_KEYS = {
 export type SourceSettings = ConfigOf<typeof SOURCE_KEYS>
 export type SinkSettings = ConfigOf<typeof SINK_KEYS>
 
-/** Keys that belong to something other than the connector, and may have any name after the prefix. */
+/**
+ * The prefixes of keys that configure transformations, converters, clients and topic creation. Any name may follow
+ * them.
+ */
 const PREFIXES =
   /^(transforms|predicates|topic\.creation|(key|value|header)\.converter|(producer|consumer|admin)\.override)\./
 

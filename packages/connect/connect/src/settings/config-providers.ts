@@ -17,7 +17,10 @@ export class ConfigProviders {
   private readonly providers: ReadonlyMap<string, Provider>
   private readonly secrets: Secrets
 
-  /** `settings` are those of the worker: `config.providers=file` and `config.providers.file.class=…`. What is read is added to `secrets`. */
+  /**
+   * `settings` are the worker's, such as `config.providers=file` and `config.providers.file.class=…`. Resolved values
+   * are added to `secrets` for redaction.
+   */
   constructor(settings: Properties, secrets: Secrets = SECRETS) {
     this.secrets = secrets
     const names = (settings['config.providers'] ?? '').split(',').map((name) => name.trim())
@@ -45,7 +48,7 @@ export class ConfigProviders {
   private async resolveReference(reference: string): Promise<string> {
     const [name = '', ...parts] = reference.slice('${'.length, -1).split(':')
     const provider = parts.length === 0 ? undefined : this.providers.get(name)
-    // Text that only looks like a reference stays, as in Kafka.
+    // As in Kafka, leave the text unchanged if it names no known provider.
     if (provider === undefined) return reference
     // The path may be left out. The key may have colons.
     const path = parts.length > 1 ? (parts.shift() ?? '') : ''
@@ -61,7 +64,10 @@ export class ConfigProviders {
   }
 }
 
-/** The settings of a worker with the values that their references stand for, such as `${env:REGISTRY_LOGIN}`. Throws `MillraceError` CONFIG_INVALID if one is missing. */
+/**
+ * Resolves references such as `${env:REGISTRY_LOGIN}` in a worker's settings. Throws `MillraceError` CONFIG_INVALID if
+ * a value is missing.
+ */
 export function resolveReferences(settings: Properties): Promise<Properties> {
   return new ConfigProviders(settings).resolve(settings)
 }
@@ -89,10 +95,16 @@ function createProvider(name: string, settings: Properties): Provider {
   }
 }
 
-/** The parameters that restrict a provider. Kafka's providers ignore all others, such as those of older versions. */
+/**
+ * The parameters that restrict what a provider may read. As in Kafka, all other parameters are ignored, such as those
+ * of older versions.
+ */
 const RESTRICTIVE = ['allowed.paths', 'allowlist.pattern']
 
-/** Rejects a parameter that is misspelled, or of another provider: the worker would read more than its configuration allows. */
+/**
+ * Rejects a restriction that is misspelled or belongs to another provider. Ignoring it would let the worker read more
+ * than intended.
+ */
 function checkParameters(name: string, settings: Properties, own: string): void {
   const prefix = `config.providers.${name}.param.`
   for (const key of Object.keys(settings).filter((one) => one.startsWith(prefix))) {

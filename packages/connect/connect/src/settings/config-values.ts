@@ -2,7 +2,7 @@ import type { ConfigKey, ConfigKeys, ConfigOf } from '../config.ts'
 import type { ConfigProblem, Properties } from '../connector.ts'
 
 export interface ParsedConfig<Keys extends ConfigKeys> {
-  /** Complete only if there are no problems. */
+  /** The parsed values, which are complete only if there are no problems. */
   readonly values: ConfigOf<Keys>
   readonly problems: readonly ConfigProblem[]
 }
@@ -22,7 +22,7 @@ export function parseConfig<Keys extends ConfigKeys>(keys: Keys, properties: Pro
   return { values: values as ConfigOf<Keys>, problems }
 }
 
-/** The values of all keys. Throws an error that lists the problems. */
+/** Parses a configuration, or throws an error that lists its problems. */
 export function validConfig<Keys extends ConfigKeys>(keys: Keys, properties: Properties): ConfigOf<Keys> {
   const { values, problems } = parseConfig(keys, properties)
   if (problems.length > 0) throw new Error(problems.map(({ message }) => message).join('\n'))
@@ -53,7 +53,8 @@ function parseTyped(name: string, { type }: ConfigKey, text: string): unknown {
     case 'SHORT':
     case 'INT':
     case 'LONG': {
-      // A number of JavaScript would round Java's Long.MAX_VALUE, which people write for "no limit", to one that is too large.
+      // Compare as bigint. Users write Java's Long.MAX_VALUE for "no limit", which a JavaScript number would round out
+      // of range.
       const limit = RANGES[type] as bigint
       const isInRange = /^[+-]?\d+$/.test(text) && BigInt(text) >= -limit && BigInt(text) < limit
       if (!isInRange) throw invalid(`Not a number of type ${type}`)

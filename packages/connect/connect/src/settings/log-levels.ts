@@ -6,7 +6,7 @@ export type Level = (typeof LEVELS)[number]
 
 export interface LoggerLevel {
   readonly level: Level
-  /** When it was changed; null if it never was. */
+  /** When the level was last changed, or null if it never was. */
   readonly last_modified: number | null
 }
 
@@ -24,7 +24,7 @@ export class LogLevels {
     return this.levels.get(name) ?? null
   }
 
-  /** Returns the loggers that were changed: this one and those below it. */
+  /** Sets the level of a logger and its descendants, and returns their names. */
   set(name: string, level: Level): readonly string[] {
     const below = [...this.levels.keys()].filter((one) => name === ROOT || one.startsWith(`${name}.`))
     const changed = [...new Set([name, ...below])].toSorted()

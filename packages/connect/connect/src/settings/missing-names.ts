@@ -2,12 +2,12 @@ import { bySimilarity } from '@millrace/base'
 
 /** A status names at most this many entries, so that it remains readable. */
 const MAX_NAMED = 3
-/** The nearest name is searched among the first names only, because a search among all would take long. */
+/** The maximum number of names to search for a spelling suggestion, which keeps the search fast. */
 const MAX_NAMES = 10_000
 
 /**
- * The status text for the entries of a setting that match nothing, each with the nearest existing name. Empty if there are no such entries. `names`
- * may be qualified with dots, and users omit some of the qualifiers.
+ * Returns a status text that lists a setting's unmatched entries, each with the closest existing name. Empty if there
+ * are none. `names` may be dot-qualified, and entries may omit some qualifiers.
  */
 export function missingNames(key: string, missing: readonly string[], names: readonly string[]): string {
   if (missing.length === 0) return ''

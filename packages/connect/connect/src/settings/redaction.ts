@@ -1,7 +1,7 @@
 /** The placeholder for a secret in responses and errors, as in Kafka. */
 export const HIDDEN = '[hidden]'
 
-/** Settings with a secret, where nobody has declared their type. */
+/** Recognizes secret settings by name, for keys without a declared type. */
 const SECRET_NAME =
   /(?:password|passphrase|secret|secret\.key|access\.key|keystore\.key|jaas\.config|token|credentials|user\.info)$/i
 
@@ -20,10 +20,13 @@ export function isReference(value: string): boolean {
 const LOGIN = /:\/\/[^:/?#@\s]*:/g
 const PARAMETER = /(?:password|passwd|secret|token)=([^&;,\s]+)/dgi
 
-/** The beginning of a URL, such as `https://…`, `jdbc:…` or `postgresql:shop?user=…`; others can follow the first one. */
+/**
+ * Matches the start of a URL, such as `https://…`, `jdbc:…` or `postgresql:shop?user=…`. A value may contain several
+ * URLs.
+ */
 const URL_START = /:\/\/|^[a-z][a-z\d+.-]*:\S/i
 
-/** Where a URL has passwords: before the host, and in parameters. */
+/** Returns the positions of the passwords in a text's URLs, both before the host and in parameters. */
 function passwordRanges(text: string): readonly (readonly [start: number, end: number])[] {
   if (!URL_START.test(text)) return []
   const logins = [...text.matchAll(LOGIN)].flatMap(({ index, 0: { length } }) => {
@@ -49,7 +52,10 @@ export function withoutPasswords(text: string): string {
   return shown + text.slice(end)
 }
 
-/** Puts the secrets of the value `before` in place of each `[hidden]`. Other parts may have changed. Null if it is not known what `[hidden]` stands for. */
+/**
+ * Replaces each `[hidden]` in an edited value with the corresponding secret from `before`. Returns null if that secret
+ * cannot be determined.
+ */
 export function restoreSecrets(value: string, before: string | undefined): string | null {
   if (!value.includes(HIDDEN) || value === before) return value
   if (before === undefined) return null

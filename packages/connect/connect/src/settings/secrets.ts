@@ -2,11 +2,17 @@ import type { LogFields, Logger } from '@millrace/base'
 import type { Status } from '../state/status-store.ts'
 import { HIDDEN } from './redaction.ts'
 
-/** A shorter value is hidden only where it stands alone, because it can be a part of any word. */
+/** A secret shorter than this is redacted only as a whole word, because it could occur inside any word. */
 const SURELY_SECRET = 4
-/** Each line of a secret, such as a key in PEM, is hidden alone if it has this length. A shorter one may be any word. */
+/**
+ * Lines of a multi-line secret, such as a PEM key, are also redacted individually if they are at least this long.
+ * Shorter lines could be ordinary words.
+ */
 const LINE = 20
-/** Environment variables also hold values that are not secrets. Redacting them would make many messages unreadable. */
+/**
+ * Matches values that are clearly not secrets, as environment variables often hold. Redacting them would make many
+ * messages unreadable.
+ */
 const PLAIN = /^(?:|true|false|null|\d{1,3})$/i
 
 /** Tracks the secrets that configurations have read from files and environment variables, and redacts them in errors and logs. */
@@ -26,7 +32,7 @@ export class Secrets {
     return redacted
   }
 
-  /** Redacts the error, and what it refers to, in place. A frozen error is replaced by a copy. */
+  /** Redacts an error and the objects that it references, in place. A frozen error is copied instead. */
   redactError(error: unknown): unknown {
     return this.redactValue(error, new Map())
   }
@@ -82,7 +88,7 @@ export class Secrets {
   }
 }
 
-/** Whether all texts of an error can be replaced. */
+/** Whether an error can be redacted in place. */
 function canChange(error: Error): boolean {
   const fields = Object.values(Object.getOwnPropertyDescriptors(error))
   return Object.isExtensible(error) && fields.every(({ configurable }) => configurable)
@@ -90,7 +96,10 @@ function canChange(error: Error): boolean {
 
 type Container = Map<unknown, unknown> | Set<unknown> | Record<string, unknown>
 
-/** A container for the same things; null for other objects, such as connections, which stay as they are. */
+/**
+ * Returns an empty container of the same kind as the value. Returns null for other objects, such as connections, which
+ * are left unchanged.
+ */
 function emptyLike(value: object): Container | null {
   if (Array.isArray(value)) return [] as unknown as Container
   if (value instanceof Map) return new Map()
@@ -99,13 +108,16 @@ function emptyLike(value: object): Container | null {
   return prototype === Object.prototype || prototype === null ? {} : null
 }
 
-/** Some messages contain a value in lowercase. */
+/** Builds a pattern for a secret. It ignores case, because some messages lowercase their values. */
 function toPattern(secret: string): RegExp {
   const text = secret.replaceAll(/[\\^$.*+?()[\]{}|]/g, String.raw`\$&`)
   return new RegExp(secret.length >= SURELY_SECRET ? text : `(?<![\\p{L}\\p{N}])${text}(?![\\p{L}\\p{N}])`, 'giu')
 }
 
-/** The value, and the parts of it that errors can contain: lines, and the passwords in `user:password` and in authentication settings. */
+/**
+ * Returns a secret and the parts of it that errors may quote: single lines, and the password in `user:password` or in
+ * authentication settings.
+ */
 function secretFragments(value: string): readonly string[] {
   const whole = value.trim()
   const lines = whole.split('\n').map((line) => line.trim())
@@ -114,5 +126,5 @@ function secretFragments(value: string): readonly string[] {
   return [whole, ...lines.filter(({ length }) => length >= LINE), ...passwords, afterUser]
 }
 
-/** Those that this process has read. */
+/** The secrets that this process has read. */
 export const SECRETS = new Secrets()

@@ -15,7 +15,7 @@ const replication = {
 } as const
 const ignored = (doc: string) => ({ type: 'STRING', default: null, ignored: true, doc }) as const
 
-/** Settings that all Kafka clients have. */
+/** The common Kafka client settings, which are accepted but ignored. */
 function ignoredOfClient() {
   const own = ignored('The client tunes this itself.')
   return {
@@ -45,7 +45,10 @@ function ignoredOfSessions() {
   } as const
 }
 
-/** The settings of a worker. They are those of Kafka Connect's `connect-distributed.properties`, unless the text says otherwise. */
+/**
+ * The worker settings. They match Kafka Connect's `connect-distributed.properties`, unless their description says
+ * otherwise.
+ */
 export const WORKER_CONFIG = {
   'bootstrap.servers': { type: 'LIST', default: ['127.0.0.1:9092'], doc: 'Addresses of brokers.' },
   'group.id': text('Workers with the same group ID share connectors and tasks.'),
@@ -225,13 +228,13 @@ export const WORKER_CONFIG = {
 } as const satisfies ConfigKeys
 
 export interface WorkerConfig extends ConfigOf<typeof WORKER_CONFIG> {
-  /** Everything that was given, for converters, clients and config providers. */
+  /** The raw properties, from which converters, clients and config providers read their settings. */
   readonly properties: Properties
-  /** Null if the properties say how to connect. */
+  /** Connection options passed in code, or null to connect as the properties specify. */
   readonly connection: ConnectionOptions | null
 }
 
-/** Settings of converters, clients and others that take any name after the prefix. */
+/** The prefixes under which any setting name is accepted, such as those for converters and clients. */
 const PREFIXES = [
   'key.converter.',
   'value.converter.',
@@ -249,7 +252,10 @@ const PREFIXES = [
   'basic.auth.',
   'bearer.auth.',
 ]
-/** The REST API does not support these; extensions perform authentication. A worker must not be less secure than its configuration specifies. */
+/**
+ * Unsupported REST security settings: HTTPS listeners, and extensions that authenticate. They are rejected, so that a
+ * worker is never less secure than configured.
+ */
 const REST_SECURITY = /^((admin\.)?listeners\.https\.|rest\.extension\.classes$)/
 
 /** Settings that restrict what others may do with the worker. */
@@ -316,7 +322,7 @@ function checkConnection(properties: Properties, connection: ConnectionOptions |
     )
 }
 
-/** A misspelled setting has no effect. If it was meant to restrict the worker, the worker would be less secure than intended. */
+/** Rejects misspelled security settings. They would be ignored, leaving the worker less secure than intended. */
 function checkSpelling(properties: Properties): void {
   const misplaced = misplacedSecurity(Object.keys(properties), '')
   if (misplaced !== null) throw new MillraceError('CONFIG_INVALID', misplaced.message)
@@ -334,7 +340,10 @@ function checkSpelling(properties: Properties): void {
 
 const OF_GROUPS = ['group.id', 'config.storage.topic', 'offset.storage.topic', 'status.storage.topic'] as const
 
-/** Kafka Connect has two other kinds of files, which look alike. */
+/**
+ * Throws if the file configures a connector or a standalone worker, which are easily confused with a distributed
+ * worker's file.
+ */
 function checkKind(properties: Properties): void {
   const missing = OF_GROUPS.filter((key) => (properties[key] ?? '') === '')
   if (missing.length === 0) return

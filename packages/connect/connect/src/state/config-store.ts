@@ -8,12 +8,15 @@ export type TargetState = 'STARTED' | 'PAUSED' | 'STOPPED'
 /** A connector as the config topic stores it. */
 export interface StoredConnector {
   readonly name: string
-  /** References to secrets are still in it. */
+  /** The configuration, with secret references unresolved. */
   readonly config: Properties
   readonly target: TargetState
   /** The configurations of its tasks, as they were last committed. */
   readonly tasks: readonly Properties[]
-  /** The offset of the record that committed them; -1 for none. Tasks of two commits must not run at the same time. */
+  /**
+   * The offset of the record that committed the task configurations, or -1. Tasks from different commits must never run
+   * at the same time.
+   */
   readonly committedAt: number
 }
 
@@ -24,11 +27,11 @@ export interface RestartRequest {
   readonly onlyFailed: boolean
 }
 
-/** What has changed in the topic. Called only for changes after the start. */
+/** Receives changes from the config topic. It is called only for changes after startup. */
 export interface ConfigListener {
-  /** The configuration or the target state; also when the connector was deleted. */
+  /** Called when a connector's configuration or target state changes, or when it is deleted. */
   changed(connector: string): void
-  /** The task configurations of a connector have changed. */
+  /** Called when new task configurations are committed for a connector. */
   committed(connector: string): void
   restart(request: RestartRequest): void
   level(logger: string, level: string): void
@@ -68,7 +71,7 @@ export class ConfigStore {
     this.listener = listener
   }
 
-  /** Sorted by name. */
+  /** The connector names, sorted. */
   get names(): readonly string[] {
     return [...this.entries].flatMap(([name, { config }]) => (config === null ? [] : [name])).toSorted()
   }
@@ -80,13 +83,18 @@ export class ConfigStore {
     return { name, config, target, tasks, committedAt }
   }
 
-  /** Creates or changes a connector. A new one gets its target state first, so that no worker starts what is to be stopped. */
+  /**
+   * Creates or updates a connector. The target state is written first, so that no worker starts a connector that is
+   * created as stopped.
+   */
   async putConnector(name: string, config: Properties, target?: TargetState): Promise<void> {
     if (target !== undefined) await this.write([targetRecord(name, target)])
     await this.write([{ key: CONNECTOR + name, value: JSON.stringify({ properties: config }) }])
   }
 
-  /** Its tasks are deleted, too, so that another connector with its name never gets them. */
+  /**
+   * Deletes a connector and its task configurations, so that a new connector with the same name does not inherit them.
+   */
   async deleteConnector(name: string): Promise<void> {
     const tasks = this.entries.get(name)?.tasks ?? []
     const keys = [CONNECTOR + name, TARGET + name, COMMIT + name, ...tasks.map((_, at) => `${TASK}${name}-${at}`)]
@@ -97,7 +105,7 @@ export class ConfigStore {
     await this.write([targetRecord(name, target)])
   }
 
-  /** The task configurations take effect only with the last record. */
+  /** Writes the task configurations, followed by the commit record that makes them take effect. */
   async putTasks(name: string, tasks: readonly Properties[]): Promise<void> {
     if (tasks.length > 0)
       await this.write(
@@ -106,7 +114,7 @@ export class ConfigStore {
     await this.write([{ key: COMMIT + name, value: JSON.stringify({ tasks: tasks.length }) }])
   }
 
-  /** Records for Kafka Connect that all older producers of these tasks are fenced. */
+  /** Writes Kafka Connect's fencing record, which states that all older producers of these tasks are fenced. */
   async putFencing(name: string, tasks: number): Promise<void> {
     await this.write([{ key: `tasks-fencing-${name}`, value: JSON.stringify({ tasks }) }])
   }
@@ -165,7 +173,8 @@ export class ConfigStore {
   private applyCommit(name: string, count: number, offset: number): void {
     const entry = this.entry(name)
     const tasks = Array.from({ length: count }, (_, at) => entry.open.get(at) ?? entry.tasks[at])
-    // Compaction may have removed a task of an older commit: the leader writes all again.
+    // Compaction may have removed a task configuration of an older commit. Then use none, and the leader rewrites them
+    // all.
     entry.tasks = tasks.every((task) => task !== undefined) ? tasks : []
     entry.committedAt = offset
     entry.open.clear()
@@ -195,7 +204,7 @@ export class ConfigStore {
   }
 }
 
-/** The fields of all records. */
+/** The fields that a config topic record can have. */
 interface Json {
   readonly properties?: Properties
   readonly tasks?: number
@@ -206,7 +215,7 @@ interface Json {
   readonly 'only-failed'?: boolean
 }
 
-/** Workers before Kafka 3.5 do not know the STOPPED state, and pause such connectors. */
+/** Builds a target state record. Workers before Kafka 3.5 do not know STOPPED, so their field says PAUSED instead. */
 function targetRecord(name: string, target: TargetState): NewRecord {
   const state = target === 'STOPPED' ? 'PAUSED' : target
   return { key: TARGET + name, value: JSON.stringify({ state, 'state.v2': target }) }

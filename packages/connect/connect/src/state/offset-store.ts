@@ -7,7 +7,7 @@ import { mapKey } from '../settings/map-key.ts'
 import { type NewRecord, type StoredRecord, TopicLog, type TopicLogDeps, type TopicLogSettings } from './topic-log.ts'
 
 interface StoredPosition {
-  /** The key as it is in the topic. Kafka Connect finds a position by these bytes. */
+  /** The exact record key from the topic. Kafka Connect looks up offsets by these bytes. */
   readonly key: string
   readonly position: SourcePosition
 }
@@ -17,7 +17,7 @@ const ABANDONED_MS = 5_000
 /** The offsets of source connectors, in Kafka Connect's topic `offset.storage.topic`. */
 export class OffsetStore {
   readonly topic: TopicLog
-  /** By connector, then by source partition. */
+  /** The stored offsets, by connector and then by source partition. */
   private readonly positions = new Map<string, Map<string, StoredPosition>>()
   private readonly deps: Omit<TopicLogDeps, 'apply'>
 
@@ -27,8 +27,11 @@ export class OffsetStore {
   }
 
   /**
-   * Resolves when all positions that are in the topic were read. An open transaction hides those after it. Positions are the last records of a transaction, so one that
-   * stays open here was left by a worker that was killed, perhaps for a connector that is paused since. It is aborted instead of waiting for its timeout.
+   * Resolves when all offsets in the topic have been read.
+   *
+   * An open transaction hides the offsets after it. Offsets are written just before a commit, so a transaction that
+   * stays open was left by a killed worker, and no task may be there to fence it. It is aborted rather than left to
+   * time out.
    */
   async readToEnd(): Promise<void> {
     let before: ReadonlySet<string> = new Set()
@@ -78,7 +81,10 @@ export class OffsetStore {
     return this.positions.get(connector)?.get(mapKey(partition))?.position.sourceOffset ?? null
   }
 
-  /** The records that store positions; null deletes one. A transaction writes them with the records of the source. */
+  /**
+   * Builds the records that store offsets, for writing in the same transaction as the source's records. A null offset
+   * becomes a tombstone.
+   */
   toRecords(
     connector: string,
     positions: readonly { readonly sourcePartition: SourceMap; readonly sourceOffset: SourceMap | null }[],
@@ -96,7 +102,7 @@ export class OffsetStore {
       found = decodeValue(null, parseExactly(key)) as [string, SourceMap]
       sourceOffset = value === null ? null : (decodeValue(null, parseExactly(value)) as SourceMap | null)
     } catch {
-      // Other applications may use the topic, too.
+      // Skip unparsable records, because other applications may use the topic too.
       return
     }
     if (!Array.isArray(found) || typeof found[1] !== 'object' || found[1] === null) return

@@ -9,7 +9,7 @@ export interface Status {
   /** `host:port` of the worker's REST API. */
   readonly worker_id: string
   readonly generation: number
-  /** The error of a failed one. */
+  /** The error trace of a failed connector or task. */
   readonly trace?: string | null
   /** The task's own status text. Kafka Connect ignores it. */
   readonly detail?: string
@@ -50,7 +50,7 @@ export class StatusStore {
     this.earlier = new Set(this.statuses.values())
   }
 
-  /** The group has a new generation. A group that was unreachable for a long time expires, and restarts at generation 1. */
+  /** Records the group's new generation. It can drop back to 1 if the group expired during a long outage. */
   setGeneration(generation: number): void {
     if (generation < 0) return
     if (generation < this.generation) this.earlier = new Set(this.statuses.values())
@@ -65,7 +65,7 @@ export class StatusStore {
     return this.statuses.get(taskKey(connector, task)) ?? null
   }
 
-  /** The numbers of the tasks of which something is known. */
+  /** Returns the numbers of a connector's tasks that have a status. */
   tasksOf(connector: string): readonly number[] {
     const numbers = [...this.statuses.keys()].flatMap((key) => {
       const end = key.lastIndexOf('-')
@@ -78,12 +78,15 @@ export class StatusStore {
     return [...(this.topics.get(connector) ?? [])]
   }
 
-  /** Writes nothing if another worker has reported meanwhile, because this one stalled and the group has reassigned its work. */
+  /**
+   * Writes a connector's status, unless another worker has reported a newer one. That happens if this worker stalled
+   * and its work was reassigned.
+   */
   putConnector(name: string, status: Status | null): Promise<void> {
     return this.putOwn(CONNECTOR + name, status)
   }
 
-  /** As `putConnector`. */
+  /** Writes a task's status, unless another worker has reported a newer one. */
   putTask(connector: string, task: number, status: Status | null): Promise<void> {
     return this.putOwn(taskKey(connector, task), status)
   }

@@ -6,12 +6,12 @@ import { ensureTopic } from '../topics.ts'
 
 export interface TopicLogSettings {
   readonly topic: string
-  /** How the topic is created if it does not exist. */
+  /** The partition count to use if the topic has to be created. */
   readonly partitions: number
   /** Whether the records need a total order, which only a single partition provides. */
   readonly isOrdered: boolean
   readonly replicationFactor: number
-  /** Additional settings for the creation. */
+  /** Additional topic configs to use if the topic has to be created. */
   readonly configs: Readonly<Record<string, string>>
 }
 
@@ -22,13 +22,16 @@ export interface TopicLogDeps {
   readonly denials: WorkerDenials
   /** Called for each record, in order per partition. It must not throw. */
   readonly apply: (record: StoredRecord) => void
-  /** Called when the cluster was restored to an earlier point. What was applied may be lost, so the log must be replaced. */
+  /**
+   * Called when the cluster was restored to an earlier point. Applied records may be gone, so the caller must create a
+   * new log.
+   */
   readonly restored?: () => void
 }
 
 export interface StoredRecord {
   readonly key: string
-  /** Null deletes the key. */
+  /** The value, or null to delete the key. */
   readonly value: string | null
   readonly partition: number
   readonly offset: number
@@ -39,7 +42,7 @@ export type NewRecord = Pick<StoredRecord, 'key' | 'value'>
 const RETRY_MS = 500
 const POLL_INTERVAL_MS = 50
 
-/** A compacted topic whose records every worker reads from the beginning, as the state that the workers share. */
+/** A compacted topic that holds shared worker state. Every worker reads it from the beginning. */
 export class TopicLog {
   readonly topic: string
   private readonly settings: TopicLogSettings
@@ -47,7 +50,7 @@ export class TopicLog {
   private readonly closeController = new AbortController()
   /** The next offset of each partition. */
   private readonly positions = new Map<number, number>()
-  /** The records that were applied before they were read, by key. */
+  /** The records that were applied before the consumer read them, by key. */
   private readonly ahead = new Map<string, StoredRecord>()
   /** The topic's `restoreCount` when it was first read. */
   private restores: number | null = null
@@ -74,13 +77,17 @@ export class TopicLog {
   /** Resolves when the records are written to all in-sync replicas, and applied here. */
   async write(records: readonly NewRecord[], producer = this.deps.producer): Promise<void> {
     const { topic } = this
-    // The producer of a task writes positions, which would skip what a restore has lost.
+    // A task is writing offsets, so check for a restore first. These offsets would skip the records that the restore
+    // lost.
     if (producer !== this.deps.producer) await this.checkHistory()
     const sent = await producer.sendAll(records.map((record) => ({ topic, ...record })))
     await Promise.all(sent.map(({ partition, offset }) => this.waitForOffset(partition, offset + 1)))
   }
 
-  /** Applies the records of a committed transaction at once. They can be read only later, and not before all earlier transactions in their partitions have ended. */
+  /**
+   * Applies the records of a committed transaction immediately. The consumer sees them only later, once all earlier
+   * transactions in their partitions have ended.
+   */
   applyCommitted(records: readonly StoredRecord[]): void {
     for (const record of records) {
       if ((this.positions.get(record.partition) ?? 0) > record.offset) continue
@@ -145,7 +152,7 @@ export class TopicLog {
     )
   }
 
-  /** A topic with time-based retention would lose connectors. */
+  /** Checks that the topic is compacted, because time-based retention would delete connector state. */
   private async checkCompaction(): Promise<void> {
     const configs = await this.deps.client.admin.topicConfigs(this.topic)
     const policy = configs.find(({ name }) => name === 'cleanup.policy')?.value
@@ -171,7 +178,10 @@ export class TopicLog {
     }
   }
 
-  /** Returns the backoff. Callers that wait for records get a denial, because it may last forever. */
+  /**
+   * Handles a read error, and returns the backoff. An authorization error is passed to waiting callers, because it may
+   * never clear.
+   */
   private readFailed(error: unknown): number {
     if (!isAccessError(error)) {
       this.deps.log.warn({ topic: this.topic, error }, 'cannot read state topic, retrying')
@@ -202,7 +212,7 @@ export class TopicLog {
     }
   }
 
-  /** An older record must not replace one that was applied ahead of it. */
+  /** Applies a consumed record, unless a newer record for its key was already applied by `applyCommitted`. */
   private applyRead(record: StoredRecord): void {
     const newer = this.ahead.get(record.key)
     if (newer !== undefined && (record.partition !== newer.partition || record.offset < newer.offset)) return
@@ -215,9 +225,10 @@ export class TopicLog {
       if (this.closeController.signal.aborted) throw new MillraceError('REQUEST_REFUSED', 'The worker was stopped.')
       const waiter = Promise.withResolvers<void>()
       this.waiting.push(waiter)
-      // Partitions may have been added to the topic: then reading restarts, with all of them.
+      // If the partition was added after the consumer started, close the consumer so that it restarts with all
+      // partitions.
       if (this.consumer?.position.some((one) => one.partition === partition) === false) this.consumer.close()
-      // The consumer passes a transaction marker without returning a record.
+      // Also poll the consumer's position, because it moves past transaction markers without returning a record.
       const timer = setTimeout(() => this.updatePositions(), POLL_INTERVAL_MS)
       await waiter.promise.finally(() => clearTimeout(timer))
     }

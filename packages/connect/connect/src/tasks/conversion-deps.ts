@@ -20,7 +20,7 @@ export interface ConversionDeps {
   readonly errors: ErrorHandling
 }
 
-/** The converters and transformations that the settings of a task name. Throws an error that lists what is wrong with them. */
+/** Creates a task's converters and transformations. Throws an error that lists any invalid settings. */
 export function conversionDeps(
   deps: ErrorDeps,
   settings: ConfigOf<typeof COMMON_KEYS>,

@@ -23,7 +23,7 @@ export interface DeadLetterDeps {
 
 const PREFIX = '__connect.errors.'
 
-/** Writes records that a sink cannot handle into the topic `errors.deadletterqueue.topic.name`, as they were read. */
+/** Writes the original bytes of records that a sink cannot handle to the topic `errors.deadletterqueue.topic.name`. */
 export class DeadLetters {
   private readonly deps: DeadLetterDeps
   private readonly topic: string
@@ -52,7 +52,10 @@ export class DeadLetters {
     }
   }
 
-  /** `write` for a record that the connector has taken. It may catch the error and continue, so after a denial every `flush` rejects. */
+  /**
+   * Like `write`, for a record that the connector itself rejects. The connector might swallow an error, so after a
+   * denial every `flush` rejects too.
+   */
   async writeTaken(record: ConsumedRecord, error: unknown): Promise<void> {
     await this.write(record, error).catch((problem: unknown) => {
       if (isAccessError(problem)) this.denial ??= problem as Error
@@ -60,7 +63,10 @@ export class DeadLetters {
     })
   }
 
-  /** Resolves when all records are in the queue. Rejects if one could not be written: then its offset must not be committed. */
+  /**
+   * Resolves when all dead letters are written. Rejects if a write failed, in which case that record's offset must not
+   * be committed.
+   */
   async flush(): Promise<void> {
     await Promise.all(this.open)
     if (this.denial !== null) throw this.denial
@@ -77,10 +83,10 @@ export class DeadLetters {
       : []
     const { producer } = this.deps
     const letter = { topic: this.topic, key, value, headers: [...headers, ...context] }
-    // Records of old producers have no timestamp, which is -1.
+    // Records from old producers have the timestamp -1, meaning none.
     await producer.send(timestamp < 0 ? letter : { ...letter, timestamp }).catch((problem: unknown) => {
       if (!(problem instanceof KafkaError && problem.code === ErrorCode.INVALID_TIMESTAMP)) throw problem
-      // The task would fail at this record after every restart.
+      // Retry without the rejected timestamp. Otherwise the task would fail at this record after every restart.
       return producer.send(letter)
     })
   }

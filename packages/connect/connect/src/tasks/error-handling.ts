@@ -8,7 +8,7 @@ import type { SourcePosition } from '../record.ts'
 import type { COMMON_KEYS } from '../settings/common-keys.ts'
 import { backoffAfter } from './retry.ts'
 
-/** The stage at which a record failed, by Kafka Connect's names. */
+/** The stage at which a record failed, using Kafka Connect's stage names. */
 export type Stage =
   | 'TRANSFORMATION'
   | 'KEY_CONVERTER'
@@ -35,7 +35,10 @@ export class StageError extends Error {
   }
 }
 
-/** The task stopped while a step was being retried. Its record is neither processed nor skipped: the next task gets it again. */
+/**
+ * Thrown if the task stops while a step is being retried. The record is neither processed nor skipped, so the next task
+ * gets it again.
+ */
 class InterruptedError extends Error {
   override readonly name = 'InterruptedError'
 }
@@ -50,9 +53,9 @@ const STAGES: Readonly<Record<Stage, string>> = {
 }
 
 export interface ErrorCounts {
-  /** Records that failed at least once. */
+  /** The number of records that failed at least once. */
   failed: number
-  /** Records that were skipped, by `errors.tolerance` or a setting of the connector. */
+  /** The number of records skipped because of `errors.tolerance` or a connector setting. */
   skipped: number
 }
 
@@ -65,7 +68,7 @@ export interface ErrorDeps {
 export interface FailedRecord {
   /** Identifies the record in the log. */
   readonly where: object
-  /** Logged only with `errors.log.include.messages`. */
+  /** The record's content, which is logged only with `errors.log.include.messages`. */
   readonly record?: unknown
   readonly mode?: FailureMode | null | undefined
 }
@@ -104,7 +107,10 @@ export class ErrorHandling {
     throw error
   }
 
-  /** A record cannot be handled. Returns if it is skipped, and otherwise throws the error. A denial is never skipped. */
+  /**
+   * Handles a failed record: returns normally if it may be skipped, and otherwise throws. Authorization errors are
+   * never skipped.
+   */
   skipOrThrow(error: unknown, { where, record, mode = null }: FailedRecord): void {
     if (error instanceof InterruptedError || isAccessError(error)) throw error
     const { counts, log } = this.deps
@@ -124,7 +130,7 @@ export class ErrorHandling {
   }
 }
 
-/** Runs a step whose errors name it. */
+/** Runs a step, and labels its errors with the stage and class that failed. */
 export function runStage<T>(stage: Stage, of: string, step: () => T): T {
   try {
     const result = step()
@@ -132,7 +138,8 @@ export function runStage<T>(stage: Stage, of: string, step: () => T): T {
     const named = result.catch((error: unknown) => {
       throw new StageError(stage, of, error)
     })
-    // If a later step of the record throws synchronously, nobody awaits this one, and its rejection would end the process.
+    // If a later step for this record throws synchronously, nobody awaits this promise. Its rejection must not crash
+    // the process.
     named.catch(() => undefined)
     return named as T
   } catch (error) {

@@ -7,7 +7,7 @@ import { SourceTransaction } from './source-transaction.ts'
 export interface TransactionOptions {
   /** The transaction boundary: after each `poll`, at an interval, or defined by the connector. */
   readonly boundary: 'poll' | 'interval' | 'connector'
-  /** It must be shorter than the transaction timeout. */
+  /** The commit interval, which must be shorter than the transaction timeout. */
   readonly intervalMs: number
 }
 
@@ -21,9 +21,9 @@ export class ExactlyOnceDelivery implements Delivery {
   private readonly closeController = new AbortController()
   private readonly commitLoop: Promise<void>
   private open: SourceTransaction | null = null
-  /** A commit has failed. No later transaction may be committed, because records would be missing before it. */
+  /** Whether a commit has failed. No later transaction may commit, because that would leave a gap in the records. */
   private hasFailed = false
-  /** Steps run one after the other: a transaction can end at its interval while records arrive. */
+  /** The tail of the step queue. Steps run one at a time, because an interval commit can coincide with new records. */
   private last: Promise<unknown> = Promise.resolve()
 
   constructor(deps: DeliveryDeps, options: TransactionOptions) {
@@ -41,14 +41,17 @@ export class ExactlyOnceDelivery implements Delivery {
     })
   }
 
-  /** A transaction that ends at an interval can be committed here. Any other is incomplete: it is aborted, and the next task reads its records again. */
+  /**
+   * Ends the open transaction. With interval boundaries it is committed. Otherwise it is incomplete, so it is aborted
+   * and the next task rereads its records.
+   */
   async finish(): Promise<void> {
     this.closeController.abort()
     await this.commitLoop
     await this.enqueue(() => (this.options.boundary === 'interval' ? this.commit() : this.abort()))
   }
 
-  /** Splits the records at the transaction boundaries that the connector defines. With other boundaries there is one part. */
+  /** Splits the records at the connector's transaction boundaries. In other boundary modes, returns a single part. */
   private splitAtBoundaries(items: readonly SourceItem[]): readonly (readonly SourceItem[])[] {
     if (this.options.boundary !== 'connector') return [items]
     const parts: SourceItem[][] = [[]]

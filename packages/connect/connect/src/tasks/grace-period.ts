@@ -1,6 +1,6 @@
 import { pause } from '../pause.ts'
 
-/** A method of a connector has not returned in time after its task was asked to stop. */
+/** Thrown when a connector method does not return in time after its task was asked to stop. */
 export class LateError extends Error {
   override readonly name = 'LateError'
 }
@@ -8,13 +8,13 @@ export class LateError extends Error {
 export interface TimeLimit {
   /** Aborted when the task must stop. */
   readonly signal: AbortSignal
-  /** The grace period of the method after that. */
+  /** How long the method may keep running after the signal is aborted. */
   readonly graceMs: number
 }
 
 /**
- * The result of a method of a connector. Rejects with {@link LateError} if there is none `graceMs` after the signal was aborted, or after the call if that is
- * later: a call that hangs must not block other tasks.
+ * Calls a connector method with a shutdown deadline, so that a hung call cannot block other tasks. Rejects with
+ * {@link LateError} `graceMs` after the signal is aborted, or after the call if it was already aborted.
  */
 export async function withGracePeriod<T>(method: () => Promise<T> | T, { signal, graceMs }: TimeLimit): Promise<T> {
   const running = (async () => method())()

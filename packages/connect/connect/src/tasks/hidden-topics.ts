@@ -1,4 +1,5 @@
-// A broker leaves topics that a user may not describe out of its listings, so to `topics.regex` they look deleted, and no request fails.
+// Brokers omit topics that a user may not describe from their listings. To `topics.regex`, such topics silently look
+// deleted.
 import type { Admin } from '@millrace/client'
 import { grantCommand } from '@millrace/client/internal'
 import type { TaskContext } from '../connector.ts'
@@ -15,14 +16,14 @@ export interface HiddenTopicsDeps {
 }
 
 /**
- * Reports, in the log and the status of a task, the topics that ACLs hide from its pattern, until the task stops. The task continues with its other topics,
- * because the ACL may have been removed on purpose. Never rejects.
+ * Watches for topics that ACLs hide from a sink's pattern, and reports them in the log and the task status. The task
+ * keeps running, because the ACL may have been removed on purpose. Runs until the task stops, and never rejects.
  */
 export async function watchHiddenTopics(deps: HiddenTopicsDeps): Promise<void> {
   const { log, signal, status } = deps.context
   let reported: string | null = null
   while (!signal.aborted) {
-    // The consumer reports a cluster that does not respond.
+    // Ignore errors here, because the consumer already reports an unresponsive cluster.
     const problem: string | null = await findHidden(deps).catch(() => reported)
     if (problem !== reported) {
       if (problem !== null) log.warn({ problem }, 'ACLs hide topics from topics.regex')
@@ -40,7 +41,8 @@ async function findHidden({ admin, pattern, used }: HiddenTopicsDeps): Promise<s
     if (denial !== null) return denial.needing('read').message
   }
   if (visible.size > 0) return null
-  // Brokers deny a name whether or not its topic exists. The literal start of the pattern stands for the names that it matches.
+  // Probe the ACLs with the pattern's literal prefix. This works because brokers deny a name whether or not the topic
+  // exists.
   const start = /^(?:\^|\(\?:)*((?:[\w-]|\\\.)*)/.exec(pattern.source)?.[1]?.replaceAll('\\', '')
   const denial = await denialFor(admin, start || 'any-topic')
   if (denial === null) return null

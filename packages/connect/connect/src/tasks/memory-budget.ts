@@ -1,4 +1,4 @@
-/** Limits the bytes of the records that all tasks of a worker hold. Tasks that need more wait in the order in which they asked. */
+/** Limits the total size of the records held by a worker's tasks. Tasks wait for memory in FIFO order. */
 export class MemoryBudget {
   readonly limit: number
   private used = 0
@@ -13,18 +13,21 @@ export class MemoryBudget {
     return this.used
   }
 
-  /** The share of each task, for its own buffers. Half of the memory is for in-flight records. */
+  /** Each task's share for its own buffers. Half of the budget is reserved for in-flight records. */
   get bytesPerTask(): number {
     return Math.floor(this.limit / 2 / Math.max(1, this.tasks))
   }
 
-  /** Counts a task until the returned function is called. */
+  /** Registers a task, and returns a function that unregisters it. */
   join(): () => void {
     this.tasks++
     return () => void this.tasks--
   }
 
-  /** Resolves when the bytes are free. More than the whole budget is given when nothing else is held, so that a large record can pass. */
+  /**
+   * Waits until the bytes are available. A request above the whole budget is granted when nothing else is held, so that
+   * a large record cannot block forever.
+   */
   async acquire(bytes: number, signal: AbortSignal): Promise<void> {
     if (this.waiting.length === 0 && this.fits(bytes)) {
       this.used += bytes
@@ -34,7 +37,7 @@ export class MemoryBudget {
     const waiter = { bytes, proceed: resolve }
     const leave = (): void => {
       const at = this.waiting.indexOf(waiter)
-      // The caller releases the bytes in any case, so they are counted as used.
+      // Count the bytes as used even after an abort, because the caller always releases them.
       if (at >= 0) {
         this.waiting.splice(at, 1)
         this.used += bytes

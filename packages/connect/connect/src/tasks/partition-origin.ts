@@ -4,7 +4,10 @@ import { topicOrigin } from '@millrace/client/internal'
 import type { PartitionOrigin } from '../connector.ts'
 import type { TopicPartition } from '../record.ts'
 
-/** See `SinkContext.origin`. A sink whose topic was recreated asks too, and must keep running with its usual ACLs. */
+/**
+ * Implements `SinkContext.origin`. Sinks also call this after a topic was recreated, so a missing ACL must not fail
+ * them.
+ */
 export async function partitionOrigin(
   { admin, log }: { readonly admin: Admin; readonly log: Logger },
   { topic, partition }: TopicPartition,

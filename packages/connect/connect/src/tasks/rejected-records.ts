@@ -10,7 +10,9 @@ const PERMANENT: ReadonlySet<number> = new Set([
   ErrorCode.INVALID_TOPIC_EXCEPTION,
 ])
 
-/** Whether the producer or the cluster rejects a record at every attempt. After any other error it may be written later. */
+/**
+ * Whether the producer or the cluster has rejected a record permanently. After any other error, a retry may succeed.
+ */
 export function isRejection(error: unknown): boolean {
   if (error instanceof KafkaError) return PERMANENT.has(error.code)
   return error instanceof TypeError || error instanceof RangeError
@@ -20,7 +22,10 @@ export function hasRejection(error: unknown): error is SendAllError {
   return error instanceof SendAllError && error.outcomes.some(isRejection)
 }
 
-/** Gives up the records that a failed `sendAll` has rejected, and returns the others. Throws if there is no such record, or if it may not be skipped. */
+/**
+ * Skips the records that a failed `sendAll` rejected permanently, and returns the rest. Throws if there are none, or if
+ * skipping is not allowed.
+ */
 export function withoutRejected(
   records: readonly ProducerRecord[],
   error: unknown,

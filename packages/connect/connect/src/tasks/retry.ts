@@ -10,7 +10,7 @@ export interface RetryOptions {
   readonly signal: AbortSignal
   /** Called before each backoff. */
   readonly failed: (error: Error, backoffMs: number) => void
-  /** Called before each attempt. When the signal is aborted, the step is retried immediately, and the backoff is reset. */
+  /** Called before each attempt. Aborting the returned signal triggers an immediate retry and resets the backoff. */
   readonly change?: () => AbortSignal
 }
 
@@ -19,7 +19,7 @@ export function backoffAfter(failures: number, max = MAX_BACKOFF_MS): number {
   return jitteredBackoff({ first: INITIAL_BACKOFF_MS, max }, failures, Math.random)
 }
 
-/** Retries a step with exponential backoff while it throws errors whose `retriable` is true, except denials. */
+/** Retries a step with exponential backoff while it throws `retriable` errors. Authorization errors are not retried. */
 export async function withRetries<T>(step: () => Promise<T> | T, { signal, failed, change }: RetryOptions): Promise<T> {
   for (let failures = 0; ; failures++) {
     const changed = change?.()

@@ -10,7 +10,7 @@ export interface SinkConversionDeps extends ConversionDeps {
   readonly deadLetters: DeadLetters
 }
 
-/** Turns records of a topic into those for a sink: converters, then transformations. */
+/** Turns consumed records into sink records, by applying the converters and then the transformations. */
 export class SinkConversion {
   private readonly deps: SinkConversionDeps
   /** The records as they were read, for the dead letter queue. */
@@ -20,7 +20,7 @@ export class SinkConversion {
     this.deps = deps
   }
 
-  /** Null for a record that is dropped, because of a transformation or an error. */
+  /** Converts a record. Returns null if a transformation drops it, or if it is skipped after an error. */
   convert(record: ConsumedRecord, source: TopicPartition): SinkRecord | null | Promise<SinkRecord | null> {
     try {
       const converted = this.attempt(record, source)
@@ -34,7 +34,10 @@ export class SinkConversion {
     }
   }
 
-  /** The connector cannot store a record: it goes to the dead letter queue or is skipped. Rejects if neither is allowed. */
+  /**
+   * Handles a record that the connector cannot store, by skipping it or writing it to the dead letter queue. Rejects if
+   * neither is allowed.
+   */
   async reject(record: SinkRecord, error: Error, mode?: FailureMode | null): Promise<void> {
     const { source, offset } = record
     this.deps.errors.skipOrThrow(error, { where: { ...source, offset }, record, mode })
@@ -83,7 +86,7 @@ export class SinkConversion {
     const named = record.headers.map((header, at): Header => ({
       key: header.key,
       ...(headers[at] as Data),
-      // A copy, because the bytes of a fetched record belong to a large buffer.
+      // Copy the bytes, so that they do not keep the large fetch buffer in memory.
       ...(header.value !== null && { raw: Buffer.from(header.value) }),
     }))
     const whole: SinkRecord = { topic, partition, offset, timestamp, key, value, headers: named, source }

@@ -4,7 +4,7 @@ import type { SinkOffset, SinkRecord, TopicPartition } from '../record.ts'
 import { withGracePeriod, LateError } from './grace-period.ts'
 import { withRetries } from './retry.ts'
 
-/** A record for the task, or null where one was skipped, with the offset after it. */
+/** A record for the task and the offset after it. The record is null if it was skipped. */
 export interface SinkItem {
   readonly record: SinkRecord | null
   readonly source: TopicPartition
@@ -17,20 +17,23 @@ interface Progress {
   given: number
   /** The offset after the last item, including skipped ones. */
   next: number
-  /** What the task has reported as stored. */
+  /** The offset up to which the task has reported records as stored. */
   stored: number
   committed: number
 }
 
 export interface DeliveryOptions {
-  /** The grace period of a method after the signal of the context was aborted. */
+  /** How long a task method may keep running after the task is asked to stop. */
   readonly graceMs: number
-  /** Null while it is certain that the task has its partitions, otherwise a promise that resolves when it is certain again. */
+  /**
+   * Returns null if the task is known to still own its partitions. Otherwise returns a promise that resolves once its
+   * membership is confirmed.
+   */
   readonly membershipConfirmed: () => Promise<void> | null
 }
 
 const DEFAULT_OPTIONS: DeliveryOptions = { graceMs: 5_000, membershipConfirmed: () => null }
-/** The step was not run, because another task may have the partitions. */
+/** The result of a step that was not run because another task may own the partitions. */
 const UNCONFIRMED = Symbol('doubtful')
 /** `close` may take longer than other methods, because it stores the remaining records. */
 const CLOSE_MS = 30_000
@@ -40,13 +43,13 @@ export class SinkDelivery<Config> {
   private readonly task: SinkTask<Config>
   private readonly context: SinkContext<Config>
   private readonly options: DeliveryOptions
-  /** A method has not returned although the task must stop. Only `stop` is called after that. */
+  /** Whether a method has outlasted its grace period. After that, only `stop` is called. */
   private isStuck = false
-  /** How many removals from the group the task has not been notified of yet. */
+  /** How many times the task was removed from the group without being notified yet. */
   private unreportedLosses = 0
   private last: Promise<unknown> = Promise.resolve()
   private readonly partitions = new Map<string, Progress>()
-  /** Aborted by the next commit. */
+  /** Aborted by the next offset commit, which wakes a `put` that is waiting to retry. */
   private nextCommit = new AbortController()
 
   constructor(task: SinkTask<Config>, context: SinkContext<Config>, options = DEFAULT_OPTIONS) {
@@ -61,20 +64,20 @@ export class SinkDelivery<Config> {
 
   open(source: TopicPartition): Promise<void> {
     return this.next(() => {
-      // This must wait for its turn, because the steps before it report offsets of the partition as it was.
+      // Reset the progress inside the queued step, because earlier steps still report the partition's previous offsets.
       this.begin(source)
       return this.task.open?.([source])
     })
   }
 
-  /** Ignores the records of a partition that `put` has not taken yet. The task resumes from another offset. */
+  /** Resets a partition after a seek. Its records that `put` has not accepted yet are ignored. */
   restart(source: TopicPartition): Promise<void> {
     return this.after(() => this.begin(source))
   }
 
   /**
-   * Retries the method while it fails with retriable errors: after a backoff, or as soon as offsets are committed, because a task with full memory may wait for
-   * that. An attempt omits the records of partitions that the task has lost since the last one.
+   * Calls the task's `put`, and retries retriable errors. A retry follows a backoff or an offset commit, which a task
+   * with full buffers may be waiting for. Each attempt omits the records of partitions that were lost in the meantime.
    */
   async put(items: readonly SinkItem[]): Promise<void> {
     const { signal } = this.context
@@ -93,17 +96,20 @@ export class SinkDelivery<Config> {
     if (hasFailed) this.context.status('storing records again')
   }
 
-  /** The offsets up to which everything is stored, where they are not committed yet. */
+  /** Flushes the task, and returns the stored offsets that are not committed yet. */
   flush(): Promise<readonly SinkOffset[]> {
     return this.withOwnership(async () => this.stored((await this.task.flush?.()) ?? []))
   }
 
-  /** These partitions are revoked from the task. The result is that of `flush`. */
+  /** Closes partitions in the task, and returns the offsets to commit, as `flush` does. */
   close(sources: readonly TopicPartition[], how: SinkClosing): Promise<readonly SinkOffset[]> {
     return this.after(() => this.release(sources, how))
   }
 
-  /** The task was removed from the group. Another one may already own these partitions, so nothing can be committed. */
+  /**
+   * Closes partitions after the task was removed from the group. Another task may already own them, so nothing can be
+   * committed.
+   */
   lose(sources: readonly TopicPartition[]): Promise<void> {
     this.unreportedLosses++
     return this.after(async () => {
@@ -115,7 +121,10 @@ export class SinkDelivery<Config> {
     })
   }
 
-  /** See `SinkContext`. A method that is running delays `close`, and would otherwise keep writing for partitions that are lost. */
+  /**
+   * Implements `SinkContext.certainty`. `close` has to wait for a running method, so this is how that method learns of
+   * lost partitions.
+   */
   async confirmOwnership(): Promise<void> {
     await this.options.membershipConfirmed()
     if (this.unreportedLosses === 0) return
@@ -123,7 +132,10 @@ export class SinkDelivery<Config> {
     throw Object.assign(error, { retriable: true })
   }
 
-  /** Like `close`, for a rebalance. The partitions can be lost while earlier calls of the task still run, so `isLost` is asked only after those. */
+  /**
+   * Like `close`, for a rebalance. `isLost` is checked only after earlier task calls have finished, because the
+   * partitions can be lost while those run.
+   */
   revoke(sources: readonly TopicPartition[], isLost: () => boolean): Promise<readonly SinkOffset[]> {
     return this.after(async () => {
       await this.options.membershipConfirmed()
@@ -143,7 +155,7 @@ export class SinkDelivery<Config> {
     this.nextCommit = new AbortController()
   }
 
-  /** Also called when another method has not returned, so that the task can close its connections. */
+  /** Stops the task. This runs even if another method is stuck, so that the task can close its connections. */
   stop(): Promise<void> {
     return this.after(() => this.withTimeLimit(() => this.task.stop?.(), this.options.graceMs))
   }
@@ -173,11 +185,12 @@ export class SinkDelivery<Config> {
   private taken({ record, source, next }: SinkItem): void {
     const progress = this.partitions.get(partitionKey(source))
     if (progress?.source !== source) return
-    // The partition was truncated. A committed offset beyond the truncation point would make the next task skip records.
+    // The partition was truncated, so reset its progress. Committing an offset beyond the truncation point would make
+    // the next task skip records.
     if (next <= progress.next) Object.assign(progress, { given: 0, stored: 0, committed: 0 })
     progress.next = next
     if (record !== null) progress.given = next
-    // A task without `flush` stores at once.
+    // Without `flush`, a record counts as stored as soon as `put` resolves.
     if (record !== null && this.task.flush === undefined) progress.stored = next
   }
 
@@ -187,13 +200,16 @@ export class SinkDelivery<Config> {
       if (progress !== undefined) progress.stored = offset
     }
     return Array.from(this.partitions.values()).flatMap(({ source, given, next, stored, committed }) => {
-      // Skipped records are treated as stored when all before them are.
+      // Skipped records count as stored once all earlier records are stored.
       const offset = stored >= given ? Math.max(next, stored) : stored
       return offset > committed ? [{ topic: source.topic, partition: source.partition, offset }] : []
     })
   }
 
-  /** Runs a step that may write. After a process pause, older values must not replace those that the next task has written. */
+  /**
+   * Runs a step that may write, once partition ownership is confirmed. Otherwise, after a process pause, stale values
+   * could overwrite the new owner's.
+   */
   private async withOwnership<T>(step: () => Promise<T>): Promise<T> {
     for (;;) {
       const membershipConfirmed = this.options.membershipConfirmed()

@@ -16,7 +16,7 @@ import { partitionOrigin } from './partition-origin.ts'
 import type { SinkConversion } from './sink-conversion.ts'
 import { type SinkItem, SinkDelivery } from './sink-delivery.ts'
 
-/** What a sink task reads: the group, the topics and what the settings say about it. */
+/** A sink task's consumer options: its group, its topics and any overrides. */
 export type SinkSubscription = Pick<GroupConsumerOptions, 'group' | 'topics'> & Partial<GroupConsumerOptions>
 
 export interface SinkLoopDeps<Config> {
@@ -29,14 +29,14 @@ export interface SinkLoopDeps<Config> {
   readonly deadLetters: DeadLetters
   readonly reading: SinkSubscription
   readonly flushIntervalMs: number
-  /** The grace period of a method of the task after the signal was aborted. */
+  /** How long a task method may keep running after the task is asked to stop. */
   readonly graceMs: number
   /** The maximum number of records per `put`. */
   readonly maxPollRecords: number
-  /** Called for each topic once. */
+  /** Called once for each topic that the task reads. */
   readonly used: (topic: string) => void
   readonly started: () => void
-  /** Records were stored. */
+  /** Called with the number of records that were stored. */
   readonly stored: (records: number) => void
 }
 
@@ -45,7 +45,7 @@ export class SinkLoop<Config> {
   private readonly deps: SinkLoopDeps<Config>
   private readonly delivery: SinkDelivery<Config>
   private readonly consumer: GroupConsumer
-  /** The partitions of this task, as records name them. */
+  /** The task's partitions, as the objects that records carry in `source`. */
   private readonly sources = new Map<string, TopicPartition>()
   private readonly pausedByTask = new Set<string>()
   /** Partitions with a seek that has not completed yet. Records that are read from them meanwhile are dropped. */
@@ -54,7 +54,7 @@ export class SinkLoop<Config> {
   private inbox: SinkItem[] = []
   private inboxBytes = 0
   private isFull = false
-  /** How often the task has lost all its partitions. */
+  /** How many times the task has lost all its partitions. */
   private exclusions = 0
   private wake: (() => void) | null = null
   private commitRequest = new AbortController()
@@ -77,7 +77,7 @@ export class SinkLoop<Config> {
     if (deps.context.signal.aborted) this.end()
   }
 
-  /** Resolves when the signal of the task was aborted, and everything that is stored is committed. Rejects with the error that ended the task. */
+  /** Runs the task until its signal is aborted, then commits what is stored. Rejects if the task fails. */
   async run(): Promise<void> {
     try {
       await this.delivery.start()
@@ -142,22 +142,22 @@ export class SinkLoop<Config> {
     const sources = new Map(this.sources)
     const stored = await store()
     await this.deps.deadLetters.flush()
-    // A topic may have been deleted and recreated meanwhile. The offsets are not valid in the new one.
+    // Drop the offsets of any topic that was recreated in the meantime, because they are not valid in the new topic.
     const offsets = stored.filter((one) => this.sources.get(partitionKey(one)) === sources.get(partitionKey(one)))
     if (offsets.length === 0) return
     try {
       await this.consumer.commit(offsets)
-      // The same can happen during the commit.
+      // A topic can also be recreated during the commit.
       const isReplaced = (key: string): boolean => this.sources.has(key) && this.sources.get(key) !== sources.get(key)
       this.delivery.committed(offsets.filter((one) => !isReplaced(partitionKey(one))))
     } catch (error) {
       if (isAccessError(error)) this.fail(error)
-      // The group is rebalancing, or its coordinator is unavailable. What is not committed by then is read again.
+      // The group is rebalancing, or its coordinator is unavailable. At worst, the uncommitted records are read again.
       this.deps.context.log.warn({ error }, 'offsets cannot be committed now')
     }
   }
 
-  /** The group waits until everything that can be stored is stored and committed. */
+  /** Stores and commits as much as possible for revoked partitions. The rebalance waits for this. */
   private async revoke(partitions: readonly TopicPartition[]): Promise<void> {
     await this.consumer.membershipConfirmed()
     const lost = this.forget(partitions)
@@ -173,7 +173,7 @@ export class SinkLoop<Config> {
     for (const topicPartition of assigned) this.ensureOpen(topicPartition)
   }
 
-  /** The topic was deleted and recreated. Its partition is a different one, although it has the same name. */
+  /** Handles a topic that was deleted and recreated. Its partition is treated as a new one, despite the same name. */
   private onTopicRecreated(partition: TopicPartition): void {
     const lost = this.forget([partition])
     if (lost.length === 0) return
@@ -190,7 +190,7 @@ export class SinkLoop<Config> {
     })
   }
 
-  /** Opens the partition when it is new. */
+  /** Returns a partition's shared object, and opens the partition in the task if it is new. */
   private ensureOpen({ topic, partition }: TopicPartition): TopicPartition {
     const known = this.sources.get(partitionKey({ topic, partition }))
     if (known !== undefined) return known
@@ -202,7 +202,9 @@ export class SinkLoop<Config> {
     return source
   }
 
-  /** A slow sink pauses its topics. The consumer itself keeps running, so that the task stays in its group. */
+  /**
+   * Pauses all partitions while the sink is behind. The consumer keeps running, so that the task stays in its group.
+   */
   private pauseAll(): void {
     this.isFull = true
     for (const source of this.sources.values()) this.setPaused(source, true)
@@ -219,7 +221,8 @@ export class SinkLoop<Config> {
       if (isPaused) this.consumer.pause(topicPartition)
       else this.consumer.resume(topicPartition)
     } catch (error) {
-      // Nothing is read from a partition whose start is still being looked up.
+      // This fails while the partition's start offset is being looked up, which is harmless because nothing is fetched
+      // yet.
       if (!(error instanceof KafkaError)) throw error
     }
   }
@@ -264,7 +267,7 @@ export class SinkLoop<Config> {
     })
   }
 
-  /** Records that were read before are dropped, because they have another `source`. */
+  /** Seeks to an offset. The partition gets a new `source` object, so records fetched earlier are dropped. */
   private seek({ topic, partition, offset }: SinkOffset): void {
     const topicPartition = { topic, partition }
     if (!this.sources.has(partitionKey(topicPartition))) return
@@ -287,7 +290,7 @@ export class SinkLoop<Config> {
     this.notify()
   }
 
-  /** The task gets the configured grace period to store its last records. */
+  /** Closes the consumer, allowing the task its grace period to store its last records. */
   private closeConsumer(): Promise<void> {
     return this.consumer.close({ timeoutMs: CLOSE_MS + this.deps.graceMs })
   }
@@ -300,7 +303,10 @@ export class SinkLoop<Config> {
 
 /** How much longer closing the consumer may take than stopping the task. */
 const CLOSE_MS = 30_000
-/** Enough for the next call of `put`. Converted records need several times as much memory. */
+/**
+ * The limit on buffered records, enough for the next `put`. It is low because converted records need several times as
+ * much memory.
+ */
 const MAX_INBOX_BYTES = 16 << 20
 /** The memory overhead of a record. */
 const RECORD_BYTES = 200

@@ -8,10 +8,13 @@ import type { ConnectRecord } from '../transforms/transformation.ts'
 import type { ConversionDeps } from './conversion-deps.ts'
 import { runStage } from './error-handling.ts'
 
-/** By error: the record whose schema was denied. It is no field of the error, which is logged. */
+/**
+ * Maps an authorization error to the record whose schema was denied. The record is not a field of the error, because
+ * errors are logged.
+ */
 const DENIED = new WeakMap<object, SourceRecord>()
 
-/** Turns records of a source into those of a topic: transformations, then converters. Null for a record that is dropped. */
+/** Turns source records into producer records, by applying the transformations and then the converters. */
 export class SourceConversion {
   private readonly deps: ConversionDeps
 
@@ -19,7 +22,10 @@ export class SourceConversion {
     this.deps = deps
   }
 
-  /** Returns a promise only if a converter has to ask a schema registry, or after an error: most records need none. */
+  /**
+   * Converts a record, or returns null if it is dropped. It returns a promise only after an error, or if a converter
+   * has to call a schema registry.
+   */
   convert(record: SourceRecord): ProducerRecord | null | Promise<ProducerRecord | null> {
     try {
       const converted = this.attempt(record)
@@ -31,7 +37,10 @@ export class SourceConversion {
     }
   }
 
-  /** If `error` denied the schema of a record, converts that record again. Resolves with the denial that it meets now, or null. */
+  /**
+   * If `error` is a registry denial for a record, converts that record again. Resolves with the new denial, or null if
+   * there is none.
+   */
   async recheck(error: unknown): Promise<Error | null> {
     const record = DENIED.get(error as object)
     if (record === undefined) return null
@@ -62,7 +71,7 @@ export class SourceConversion {
     const changed = runStage('TRANSFORMATION', 'transforms', () => transformed(transforms, toConnectRecord(record)))
     if (changed === null) return null
     const { topic } = changed
-    // Before the converters, which would register a schema for the name.
+    // Check the topic name first, or the converters would register a schema for an invalid name.
     runStage('KAFKA_PRODUCE', 'topic', () => checkTopicName(topic))
     const key = runStage('KEY_CONVERTER', 'key.converter', () => converters.key.encode(topic, changed.key))
     const value = runStage('VALUE_CONVERTER', 'value.converter', () => converters.value.encode(topic, changed.value))

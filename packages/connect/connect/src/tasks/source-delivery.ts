@@ -13,7 +13,7 @@ import { type Delivery, isRecord, type SourceItem } from './source-loop.ts'
 export interface DeliveryDeps {
   readonly connector: string
   readonly producer: Producer
-  /** For offsets outside of transactions. */
+  /** The producer that writes offsets when transactions are not used. */
   readonly offsetProducer: Producer
   readonly conversion: SourceConversion
   readonly errors: ErrorHandling
@@ -21,11 +21,11 @@ export interface DeliveryDeps {
   readonly budget: MemoryBudget
   /** Aborted when the task must stop. */
   readonly signal: AbortSignal
-  /** False when another worker may have the task, for example after a process pause. */
+  /** Returns false if another worker may own the task, for example after a process pause. */
   readonly mayWrite: () => boolean
   /** Prepares a topic before its first record. */
   readonly topic: (name: string) => Promise<void> | undefined
-  /** Records are in their topics. */
+  /** Called with the number of records that were written to their topics. */
   readonly written: (records: number) => void
   /** Notifies the task that its records are committed. */
   readonly committed: (positions: readonly SourcePosition[]) => Promise<void> | void
@@ -64,12 +64,12 @@ interface SentBatch {
 }
 
 /**
- * Writes records at least once: their offsets are committed when they are in their topics, and then the source is notified. While records are in flight
- * the next ones are read.
+ * Writes records at least once. Offsets are committed after their records are written, and then the source is notified.
+ * Polling continues while records are in flight.
  */
 export class AtLeastOnceDelivery implements Delivery {
   private readonly deps: DeliveryDeps
-  /** In the order of the source. The offsets of a part are committed only when all parts before it are written. */
+  /** The sent batches, in source order. A batch's offsets are committed only once all earlier batches are written. */
   private readonly sent: SentBatch[] = []
   private readonly closeController = new AbortController()
   private readonly commitLoop: Promise<void>
@@ -97,7 +97,8 @@ export class AtLeastOnceDelivery implements Delivery {
     const written = new AbortController()
     void Promise.all(this.sending).then(() => written.abort())
     await pause(this.deps.flushTimeoutMs, { signal: written.signal, ref: false })
-    // Offsets of records that are written later must not be committed, because the next task may have begun.
+    // Make this the final commit. Records that are written later must not trigger another, because the next task may
+    // have started.
     this.hasCommitted = true
     await this.commit()
     if (this.failure !== null) throw this.failure.error
@@ -111,7 +112,7 @@ export class AtLeastOnceDelivery implements Delivery {
     this.sending.add(sent)
   }
 
-  /** Never rejects. */
+  /** Sends a batch and records the outcome. Never rejects. */
   private async write({ records, positions, steps }: ConvertedBatch): Promise<void> {
     const part: SentBatch = { positions, isWritten: false }
     this.sent.push(part)
@@ -129,15 +130,15 @@ export class AtLeastOnceDelivery implements Delivery {
     this.deps.written(written)
     part.isWritten = firstFailed === Infinity
     if (part.isWritten) return this.commitFirst()
-    // The next task begins with the failed record, so that restarts do not repeat the records before it.
+    // Commit the positions up to the failed record, so that a restart does not repeat the records before it.
     const before = new Positions()
     before.addAll(steps.filter(({ recordCount }) => recordCount <= firstFailed))
     if (before.all.length > 0) this.sent.splice(this.sent.indexOf(part), 0, { positions: before, isWritten: true })
   }
 
   /**
-   * Returns whether the record is skipped. Otherwise the task fails before its producer sends another request: a later
-   * record must not overtake this one, which sinks would then take for a duplicate.
+   * Skips a failed record if allowed, and returns whether it did. Otherwise fails the task before the producer sends
+   * anything else: if a later record overtook this one, sinks would treat this one as a duplicate.
    */
   private skipOrFail(record: ProducerRecord | undefined, error: Error): boolean {
     try {
@@ -155,7 +156,10 @@ export class AtLeastOnceDelivery implements Delivery {
     this.deps.fail(this.failure.error)
   }
 
-  /** The first offset does not wait for the interval: after a crash a source should know where it has begun. */
+  /**
+   * Commits the first offset without waiting for the interval, so that a source knows where it started even after an
+   * early crash.
+   */
   private commitFirst(): void {
     if (this.hasCommitted) return
     this.hasCommitted = true
@@ -180,7 +184,7 @@ export class AtLeastOnceDelivery implements Delivery {
     const { offsets, connector, committed, mayWrite, offsetProducer } = this.deps
     const open = this.sent.findIndex(({ isWritten }) => !isWritten)
     const written = this.sent.slice(0, open < 0 ? undefined : open)
-    // A task that has lost its source must not change its offsets.
+    // A task that may have been reassigned to another worker must not commit offsets.
     if (written.length === 0 || !mayWrite()) return
     const positions = new Positions()
     for (const part of written) positions.addAll(part.positions.all)
@@ -190,13 +194,16 @@ export class AtLeastOnceDelivery implements Delivery {
   }
 }
 
-/** The size of a part that is converted and sent at once. With its schema, a record can be forty times as large as the row that it is made from. */
+/**
+ * The size of the batches in which records are converted and sent. It is small because a record with its schema can be
+ * forty times larger than its source row.
+ */
 const BATCH_BYTES = 256 << 10
 
 export interface ConvertedBatch {
   readonly records: readonly ProducerRecord[]
   readonly bytes: number
-  /** The positions after the records, including those that are dropped. */
+  /** The source positions after this batch, including those of dropped records. */
   readonly positions: Positions
   readonly steps: readonly Step[]
 }
@@ -204,7 +211,10 @@ export interface ConvertedBatch {
 /** A position within a batch, which may be committed when the first `recordCount` records are written. */
 type Step = (SourcePosition | SourceRemoval) & { readonly recordCount: number }
 
-/** Converts what `poll` has returned, part by part. When a record fails, those before it are a part of their own, so that the next task begins with the failed one. */
+/**
+ * Converts the result of `poll` in batches. If a record fails, the records before it are still yielded, so that the
+ * next task starts at the failed record.
+ */
 export async function* convertInBatches(
   items: readonly SourceItem[],
   { conversion, topic, errors }: Pick<DeliveryDeps, 'conversion' | 'topic' | 'errors'>,
@@ -236,7 +246,7 @@ export async function* convertInBatches(
   if (failure !== null) throw failure.error
 }
 
-/** Resolves when the buffer of the producer is not full and the worker has memory for the records, or when the task stops. */
+/** Waits until both the producer's buffer and the worker's memory budget have room, or the task stops. */
 export async function waitForCapacity(
   bytes: number,
   { producer, budget, signal }: Pick<DeliveryDeps, 'producer' | 'budget' | 'signal'>,
@@ -252,7 +262,10 @@ export async function waitForCapacity(
   await budget.acquire(bytes, signal)
 }
 
-/** False if the record is skipped because its topic can never be created, as when its name collides with another. */
+/**
+ * Waits for a record's topic to be ready. Returns false if the record is skipped because the topic can never be
+ * created, for example after a name collision.
+ */
 async function isPrepared(preparing: Promise<void>, record: ProducerRecord, errors: ErrorHandling): Promise<boolean> {
   try {
     await preparing

@@ -21,7 +21,7 @@ export interface SourceLoop<Config> {
   readonly task: SourceTask<Config>
   readonly context: SourceContext<Config>
   readonly delivery: Delivery
-  /** The grace period of `start` and `poll` after the signal was aborted, and of `stop` after that. */
+  /** How long `start` or `poll` may keep running after the signal is aborted. `stop` then gets the same time. */
   readonly graceMs: number
   /** Called once when the task has started. */
   readonly started?: () => void
@@ -36,7 +36,7 @@ export async function runSourceTask<Config>(loop: SourceLoop<Config>): Promise<v
     await pollUntilAborted(loop)
     await delivery.finish()
   } catch (error) {
-    // What was written before the error need not be read again.
+    // Commit the records that were written before the error, so that they are not read again.
     await delivery.finish().catch(() => undefined)
     if (!context.signal.aborted) throw error
     context.log.warn({ error }, 'task did not stop cleanly')
@@ -45,7 +45,7 @@ export async function runSourceTask<Config>(loop: SourceLoop<Config>): Promise<v
   }
 }
 
-/** A task that hangs must not keep the next one from starting. */
+/** Stops the task with a time limit, so that a hung task cannot keep its successor from starting. */
 async function stop<Config>({ task, context, graceMs }: SourceLoop<Config>): Promise<void> {
   await withGracePeriod(() => task.stop?.(), { signal: AbortSignal.abort(), graceMs }).catch((error: unknown) => {
     if (!(error instanceof LateError)) throw error

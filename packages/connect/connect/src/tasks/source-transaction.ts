@@ -20,14 +20,15 @@ import type { SourceItem } from './source-loop.ts'
 /**
  * The records and offsets that a source task commits together.
  *
- * A record that its topic rejects aborts the producer's transaction. To skip it, the other records are written again in a new one. With
- * `errors.tolerance=all` they are therefore retained until the commit: those of one poll, and more while they fit into the memory of the task.
+ * A rejected record aborts the producer's transaction, so skipping it means rewriting the other records in a new
+ * transaction. With `errors.tolerance=all`, records are therefore retained until the commit: at least one poll's worth,
+ * and more if the task's memory allows.
  */
 export class SourceTransaction {
   readonly positions = new Positions()
   private readonly deps: DeliveryDeps
   private attempt: Attempt
-  /** Everything that was written, in order. Null if no record can be skipped. */
+  /** The records written so far, kept for a rewrite. Null if skipping a record is not possible. */
   private retained: (readonly ProducerRecord[])[] | null
   private retainedBytes = 0
   private wasRewritten = false
@@ -42,7 +43,9 @@ export class SourceTransaction {
     this.retained = deps.errors.toleratesAll ? [] : null
   }
 
-  /** Whether skipping another record would be impossible, or would write the same records yet again. */
+  /**
+   * Whether to commit early, because no more records can be retained, or because they have already been rewritten once.
+   */
   get shouldEnd(): boolean {
     return this.wasRewritten || this.isFull
   }
@@ -53,16 +56,16 @@ export class SourceTransaction {
       await waitForCapacity(part.bytes, this.deps)
       this.positions.addAll(part.positions.all)
       const sending = this.send(part)
-      // A part must not overtake those that are written again.
+      // If a rewrite is possible, wait for each batch, so that the next one cannot overtake rewritten records.
       if (this.retained !== null) await sending
       else sending.catch(() => undefined)
     }
   }
 
-  /** Commits with the records of the offsets, and resolves with their positions. */
+  /** Writes the offset records and commits. Resolves with their positions in the offsets topic. */
   async commit(offsets: readonly ProducerRecord[]): Promise<readonly SentRecord[]> {
     const sending = this.attempt.transaction.sendAll(offsets)
-    // The commit fails, too.
+    // If sending fails, the commit fails too and reports the error.
     sending.catch(() => undefined)
     await this.attempt.commit()
     return sending
@@ -84,7 +87,7 @@ export class SourceTransaction {
       this.retained.push(written)
       this.retainedBytes += bytes
     } catch (error) {
-      // The transaction fails at once, and not only at its end.
+      // Fail the transaction now rather than at commit time.
       this.attempt.fail(error)
       throw error
     } finally {
@@ -92,7 +95,7 @@ export class SourceTransaction {
     }
   }
 
-  /** Resolves with the records that were not skipped. */
+  /** Sends records, skipping rejected ones if allowed. Resolves with the records that were written. */
   private async sendOrSkip(records: readonly ProducerRecord[]): Promise<readonly ProducerRecord[]> {
     const { errors } = this.deps
     let left = records
@@ -112,7 +115,7 @@ export class SourceTransaction {
     }
   }
 
-  /** Begins a new transaction of the producer, and resolves with what it must write again. */
+  /** Replaces the producer's transaction with a new one, and resolves with the records to write again. */
   private async restart(): Promise<readonly (readonly ProducerRecord[])[]> {
     await this.attempt.abort()
     this.attempt = await beginAttempt(this.deps.producer, this.deps.fail)
@@ -121,10 +124,14 @@ export class SourceTransaction {
   }
 }
 
-/** Each split halves the batches of a partition, so this many isolate any record. */
+/**
+ * The maximum number of batch splits. Each split halves a partition's batches, so this is enough to isolate any record.
+ */
 const MAX_SPLITS = 32
 
-/** Splitting a batch that is too large can end the transaction before the producer knows which record is to blame. */
+/**
+ * Whether splitting an oversized batch aborted the transaction before the producer could identify the offending record.
+ */
 function isAbortedBySplit(error: unknown): boolean {
   return (
     error instanceof SendAllError &&
@@ -140,11 +147,11 @@ function tooLargeToSkip(error: unknown): unknown {
   )
 }
 
-/** A transaction of the producer whose records arrive piece by piece. */
+/** An open producer transaction to which records are added incrementally. */
 interface Attempt {
   readonly transaction: Transaction
   commit(): Promise<void>
-  /** Aborts it, and fails the task. */
+  /** Aborts the transaction, and fails the task. */
   fail(error: unknown): void
   abort(): Promise<void>
 }

@@ -119,7 +119,10 @@ function castValue(value: unknown, type: SchemaType, schema: Schema | null): unk
   return Number.isSafeInteger(Number(kept)) ? Number(kept) : kept
 }
 
-/** Without a schema it is unknown that 0.1 is a 32-bit float, and it would be written as 0.10000000149011612. */
+/**
+ * Rounds to a 32-bit float. Without a schema it keeps the short form, because 0.1 would otherwise be written as
+ * 0.10000000149011612.
+ */
 function toFloat32(value: number, schema: Schema | null): number {
   const rounded = Math.fround(value)
   return schema === null && Number.isFinite(rounded) ? Number(floatJson(rounded)) : rounded
@@ -132,7 +135,7 @@ function toNumber(value: unknown, type: string): number {
   return number
 }
 
-/** The integer part of a value. Of an integer that is too long for the new type the lowest bits are kept, as Java does. */
+/** Returns the integer part of a value. As in Java, an integer that overflows the new type keeps its lowest bits. */
 function toInteger(value: unknown, schema: Schema | null, bits: number): bigint {
   if (schema !== null && isDecimal(schema)) return BigInt(String(value).split('.', 1)[0] ?? '')
   if (typeof value === 'string' && !/^[+-]?\d+$/.test(value.trim()))
@@ -142,7 +145,7 @@ function toInteger(value: unknown, schema: Schema | null, bits: number): bigint 
   return typeof value === 'string' ? parseInteger(value.trim()) : BigInt(value as number | bigint | boolean)
 }
 
-/** Java turns a float that is too large into the greatest integer. */
+/** Converts a float to an integer, clamping it to the type's range as Java does. */
 function nearestInteger(value: number, bits: 32 | 64): bigint {
   const limit = 2n ** BigInt(bits - 1)
   if (Number.isNaN(value)) return 0n

@@ -41,7 +41,9 @@ export const PREDICATES: readonly TransformClass<ConfigKeys, Predicate>[] = [
   topicNameMatches,
 ]
 
-/** A class by the name in a configuration, such as `org.apache.kafka.connect.transforms.Cast$Value` or `Cast$Value`. */
+/**
+ * A class resolved from its configured name, such as `org.apache.kafka.connect.transforms.Cast$Value` or `Cast$Value`.
+ */
 export interface NamedClass<Made> {
   readonly transformation: TransformClass<ConfigKeys, Made>
   readonly part: 'key' | 'value'

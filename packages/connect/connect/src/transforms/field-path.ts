@@ -14,9 +14,9 @@ export const FIELD_SYNTAX = {
   },
 } as const satisfies ConfigKeys
 
-/** The path of a field, which may be inside of other fields (KIP-821). */
+/** The path of a possibly nested field (KIP-821). */
 export interface FieldPath {
-  /** The value with its schema. Without a schema a missing field is null. */
+  /** Returns the field's value and schema. In schemaless data, a missing field is null. */
   read(data: Data, nullIsDefault: boolean): Data
   findSchema(schema: Schema): Schema
 }
@@ -46,7 +46,7 @@ export function fieldPath(text: string, version: 'V1' | 'V2'): FieldPath {
   }
 }
 
-/** `a.b` has two names, and `` `a.b`.c `` too. */
+/** Splits a path at its dots, except inside backticks: `` `a.b`.c `` has the parts `a.b` and `c`. */
 function splitPath(text: string): readonly string[] {
   return Array.from(text.matchAll(/`([^`]+)`|[^.]+/g), ([plain, quoted]) => quoted ?? plain)
 }

@@ -1,4 +1,7 @@
-/** Dates in the patterns of Java's `SimpleDateFormat`, such as `yyyy-MM-dd HH:mm:ss.SSS`, in UTC and English. */
+/**
+ * Formats and parses dates with a Java `SimpleDateFormat` pattern such as `yyyy-MM-dd HH:mm:ss.SSS`, in UTC and
+ * English.
+ */
 export interface DatePattern {
   format(ms: number): string
   /** Throws for text that does not fit the pattern. */
@@ -9,12 +12,12 @@ const MONTHS = 'January February March April May June July August September Octo
 const DAYS = 'Sunday Monday Tuesday Wednesday Thursday Friday Saturday'.split(' ')
 
 interface Token {
-  /** Null for literal text. */
+  /** The pattern letter, or null for literal text. */
   readonly letter: string | null
   readonly text: string
 }
 
-/** Throws an error that names the unknown pattern letter. */
+/** Compiles a date pattern. Throws if it has an unknown pattern letter. */
 export function datePattern(pattern: string): DatePattern {
   const tokens = tokenize(pattern)
   for (const { letter } of tokens)
@@ -37,7 +40,6 @@ function tokenize(pattern: string): readonly Token[] {
   })
 }
 
-/** The parts of a time that were read. */
 interface ParsedFields {
   year: number
   month: number
@@ -91,7 +93,7 @@ const YEAR: DateField = {
   },
 }
 
-/** The year that two digits stand for: it is at most 80 years ago, and less than 20 years away. */
+/** Expands a two-digit year to the range from 80 years ago to less than 20 years ahead. */
 function expandYear(digits: number): number {
   const first = new Date().getUTCFullYear() - 80
   return first + ((((digits - first) % 100) + 100) % 100)
@@ -106,7 +108,7 @@ const offset = (utc: string): DateField => ({
   },
 })
 
-/** The year that a week belongs to, as Java counts in the United States: the year of its Saturday. */
+/** The week-based year as Java computes it for the US locale: the year of the week's Saturday. */
 const WEEK_YEAR: DateField = {
   ...YEAR,
   write: (date, length) => YEAR.write(new Date(date.getTime() + (6 - date.getUTCDay()) * 86_400_000), length),
@@ -176,7 +178,7 @@ function dayOfYear(date: Date): number {
 function parseDate(text: string, pattern: string, tokens: readonly Token[]): number {
   const expected = tokens.map(({ letter, text: own }, at) => {
     if (letter === null) return own.replaceAll(/[.*+?^${}()|[\]\\]/g, String.raw`\$&`)
-    // Adjacent numeric fields have as many digits as the pattern.
+    // A numeric field directly before another field has a fixed width: its number of pattern letters.
     const next = tokens[at + 1]?.letter ?? null
     const field = dateField(letter).expected(own.length)
     return field === DIGITS && next !== null ? `(\\d{${own.length}})` : `(${field})`
@@ -199,7 +201,7 @@ function parseDate(text: string, pattern: string, tokens: readonly Token[]): num
     dateField(letter).read?.(values[at + 1] as string, found, length)
   const hour = found.isAfternoon === null ? found.hour : (found.hour % 12) + (found.isAfternoon ? 12 : 0)
   const { year, month, day, minute, second, ms, zoneMinutes } = found
-  // `Date.UTC` maps the years 0 to 99 to 1900 to 1999.
+  // Avoid `Date.UTC`, which treats the years 0–99 as 1900–1999.
   const midnight = new Date(0).setUTCFullYear(year, month - 1, day)
   return midnight + ((hour * 60 + minute - zoneMinutes) * 60 + second) * 1_000 + ms
 }

@@ -1,4 +1,4 @@
-/** A setting of a transformation that is invalid, although its type is correct. */
+/** Thrown for a transformation setting that has the right type but an invalid value. */
 export class SettingError extends Error {
   override readonly name = 'SettingError'
   readonly key: string
@@ -10,8 +10,8 @@ export class SettingError extends Error {
 }
 
 /**
- * A Java regular expression that must match a whole string. Flags at its start, such as `(?i)`, apply to all of it. Throws `SettingError`, with the key of
- * the setting, if it is invalid.
+ * Compiles a Java regular expression that must match the whole string. Leading flags such as `(?i)` are supported.
+ * Throws a `SettingError` for `key` if it is invalid.
  */
 export function javaRegex(text: string, key: string): RegExp {
   const [start = '', flags = ''] = /^\(\?([ims]+)\)/.exec(text) ?? []
@@ -23,8 +23,8 @@ export function javaRegex(text: string, key: string): RegExp {
 }
 
 /**
- * The replacement of Java's `replaceFirst` for `String.replace`: `$1` and `${name}` are groups, `$0` is the whole match, and a backslash escapes the next
- * character.
+ * Converts a Java replacement string for use with `String.replace`. In Java, `$1` and `${name}` are groups, `$0` is the
+ * whole match, and a backslash escapes the next character.
  */
 export function javaReplacement(text: string): string {
   return text.replaceAll(/\\(.)|\$\{(\w+)\}|\$0/g, (all, plain: string | undefined, name: string | undefined) => {

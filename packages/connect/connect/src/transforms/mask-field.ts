@@ -46,7 +46,7 @@ export const maskField: TransformClass<typeof MASK_FIELD> = {
   },
 }
 
-/** The empty value of the type of a value. */
+/** Returns the zero or empty value of the same type as `value`. */
 function zeroValue(value: unknown, schema: Schema | null): unknown {
   if (value === null || value === undefined) return null
   if (schema !== null && isDecimal(schema)) return unscaledText(0n, Number(schema.parameters?.['scale'] ?? 0))

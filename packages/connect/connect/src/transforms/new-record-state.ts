@@ -56,7 +56,7 @@ interface Addition {
   readonly name: string
 }
 
-/** Debezium's event flattening: the row as it is after the change, instead of the event with the row before and after. */
+/** Debezium's event flattening, which replaces a change event with the row's state after the change. */
 export const newRecordState: TransformClass<typeof NEW_RECORD_STATE> = {
   name: 'ExtractNewRecordState',
   package: 'io.debezium.transforms',
@@ -74,7 +74,7 @@ export const newRecordState: TransformClass<typeof NEW_RECORD_STATE> = {
       if (schema === null || !isEnvelope(schema)) return record
       const event = value as Fields
       const isDeletion = event['op'] === 'd'
-      // A truncated table has no row to show.
+      // Drop truncate events, which have no row.
       if (event['op'] === 't') return null
       if (isDeletion && deletions.ofDeletion === 'drop') return null
       const withHeaders = {
@@ -115,7 +115,9 @@ function parseAdditions(list: readonly string[], prefix: string): readonly Addit
 
 const EVENT_FIELDS = new Set(['op', 'ts_ms', 'ts_us', 'ts_ns', 'before', 'after', 'source', 'transaction'])
 
-/** A part of the event with its schema. A plain name that the event does not have is looked up in its source. */
+/**
+ * Reads a field of the change event, with its schema. A name that is not an envelope field is looked up in `source`.
+ */
 function eventField(event: Data, path: readonly string[]): Data {
   const whole = EVENT_FIELDS.has(path[0] ?? '') ? path : ['source', ...path]
   let at = event

@@ -65,7 +65,10 @@ interface Placement {
   readonly name: string
 }
 
-/** Debezium's outbox event router: rows that are inserted into a table become records of topics that the rows name. */
+/**
+ * Debezium's outbox event router. Each row inserted into the outbox table becomes a record in the topic that the row
+ * names.
+ */
 export const eventRouter: TransformClass<typeof EVENT_ROUTER> = {
   name: 'EventRouter',
   package: 'io.debezium.transforms.outbox',
@@ -93,7 +96,7 @@ export const eventRouter: TransformClass<typeof EVENT_ROUTER> = {
       return {
         ...record,
         topic: route.replace(topics, replacement),
-        // The partition in the table's topic does not apply to the new one.
+        // The record's original partition does not apply to the new topic.
         partition:
           partition === undefined ? undefined : eventPartition(readColumn(row, partition.column), partition.column),
         key: readColumn(row, config['table.field.event.key'] ?? ''),
@@ -173,7 +176,10 @@ function buildValue(
   }
 }
 
-/** The fields of a payload that is a string with a JSON object or list. It stays a string if no schema can represent all of it. */
+/**
+ * Expands a payload string that contains a JSON object or array. It stays a string if no schema can represent all of
+ * it.
+ */
 function expandJsonPayload(config: Config, payload: Data): Data {
   const { value: text } = payload
   if (!config['table.expand.json.payload'] || typeof text !== 'string') return payload
@@ -187,7 +193,7 @@ function expandJsonPayload(config: Config, payload: Data): Data {
   }
 }
 
-/** Distinguishes 1 from 1.0, and keeps all digits. */
+/** A JSON reviver that keeps integers exact, and distinguishes 1 from 1.0. */
 function exactIntegers(_key: string, value: unknown, context?: { readonly source?: string }): unknown {
   const source = context?.source ?? ''
   return typeof value === 'number' && /^-?\d+$/.test(source) ? BigInt(source) : value
@@ -197,11 +203,14 @@ const OPTIONAL_BYTES: Schema = Object.freeze({ type: 'bytes', optional: true })
 
 interface InferenceContext {
   readonly name: string
-  /** The schema of a null; null omits such fields. */
+  /** The schema to use for null fields, or null to omit them. */
   readonly ofNull: Schema | null
 }
 
-/** Null for what has no type: a null, and an empty list. Throws if a list has elements of several types, or none that has a type. */
+/**
+ * Infers a schema from JSON. Returns null for values without a type: null and empty lists. Throws if a list's elements
+ * have mixed types, or none of them has a type.
+ */
 function inferSchema(json: unknown, context: InferenceContext): Schema | null {
   if (typeof json === 'string') return OPTIONAL_STRING
   if (typeof json === 'boolean') return { type: 'boolean', optional: true }
@@ -227,9 +236,9 @@ function integerType(value: bigint): 'int32' | 'int64' {
   throw new DataError(`${value} has more than 64 bits`)
 }
 
-/** The schema for two elements of a list. Objects may have different fields. */
+/** Merges the schemas of two list elements. Objects get the union of their fields. */
 function commonSchema(one: Schema | null, other: Schema | null): Schema | null {
-  // Only nulls are bytes.
+  // The type `bytes` is only inferred for nulls, so any other type wins.
   if (one === null || one.type === 'bytes') return other ?? one
   if (other === null || other.type === 'bytes') return one
   if (one.type !== other.type) throw new DataError(`A list has elements of the types ${one.type} and ${other.type}`)

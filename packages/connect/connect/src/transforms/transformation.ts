@@ -4,11 +4,11 @@ import { DataError } from '../converters/data-error.ts'
 import type { Data, Header } from '../record.ts'
 import type { Field, Schema } from '../schema.ts'
 
-/** What transformations see of a record of a source or a sink. */
+/** A source or sink record, as transformations see it. */
 export interface ConnectRecord {
   readonly topic: string
   readonly partition?: number
-  /** Only records of a sink have it. */
+  /** The record's offset. Only sink records have one. */
   readonly offset?: number
   readonly timestamp?: number
   readonly key: Data
@@ -21,7 +21,7 @@ export type Transform = <R extends ConnectRecord>(record: R) => R | null
 
 export type Predicate = (record: ConnectRecord) => boolean
 
-/** A transformation or a predicate, as a configuration names it. */
+/** A transformation or predicate class that a configuration can name. */
 export interface TransformClass<Keys extends ConfigKeys = ConfigKeys, Made = Transform> {
   /** The name of Kafka Connect's class without its package, such as `Cast`. */
   readonly name: string
@@ -29,7 +29,7 @@ export interface TransformClass<Keys extends ConfigKeys = ConfigKeys, Made = Tra
   /** Whether there is one class for keys and one for values, such as `Cast$Key` and `Cast$Value`. */
   readonly hasParts: boolean
   readonly config: Keys
-  /** Throws an error that describes what is wrong with the configuration. */
+  /** Creates an instance. Throws if the configuration is invalid. */
   create(config: ConfigOf<Keys>, part: 'key' | 'value'): Made
 }
 
@@ -44,7 +44,7 @@ export function onKeyOrValue(part: 'key' | 'value', change: (data: Data, record:
   }
 }
 
-/** Caches what is derived from a schema, so that the records of a table share their new schema, too. */
+/** Memoizes a function by schema, so that records with the same input schema also share their output schema. */
 export function cacheBySchema<T>(make: (schema: Schema) => T): (schema: Schema) => T {
   const made = new WeakMap<Schema, T>()
   return (schema) => {
@@ -63,13 +63,13 @@ export function requireFields({ schema, value }: Data, purpose: string): Fields 
   return value instanceof Map ? Object.fromEntries(value) : (value as Fields)
 }
 
-/** A copy of a struct's schema with other fields. Throws if two have the same name, because one value would replace the other. */
+/** Copies a struct schema with new fields. Throws on duplicate names, because one value would overwrite the other. */
 export function withFields(schema: Schema, fields: readonly Field[]): Schema {
   checkUnique(fields.map(({ name }) => name))
   return Object.freeze({ ...schema, fields })
 }
 
-/** A value with these fields. Throws if two have the same name. */
+/** Builds a struct value from its entries. Throws on duplicate names. */
 export function uniqueFields(entries: readonly (readonly [string, unknown])[]): Fields {
   checkUnique(entries.map(([name]) => name))
   return Object.fromEntries(entries)
@@ -84,7 +84,7 @@ function checkUnique(names: readonly string[]): void {
   }
 }
 
-/** The value of a field, with its default instead of null. */
+/** Returns a field's value, or its default if the value is null. */
 export function fieldValue(value: unknown, { schema }: Pick<Field, 'schema'>): unknown {
   return value ?? schema.default ?? null
 }

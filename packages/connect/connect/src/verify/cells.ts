@@ -6,7 +6,7 @@ import { DATE, type Schema, TIME, TIMESTAMP } from '../schema.ts'
 import type { Cell, ComparedColumn, SourceVerifier } from '../verifier.ts'
 
 const DAY = 86_400_000_000_000n
-/** The nanoseconds in the unit of a type, and where they are counted from. */
+/** For each logical time type, its kind and the nanoseconds per unit. */
 const TIMES: Readonly<Record<string, readonly [type: string, nanos: bigint]>> = {
   [DATE]: ['timestamp', DAY],
   [TIMESTAMP]: ['timestamp', 1_000_000n],
@@ -22,10 +22,13 @@ const TIMES: Readonly<Record<string, readonly [type: string, nanos: bigint]>> = 
 const VARIABLE_DECIMAL = 'io.debezium.data.VariableScaleDecimal'
 const JSON_TEXT = 'io.debezium.data.Json'
 
-/** How the records of a source's log differ from the rows of its queries. */
+/** How a source's values differ between its change log and its queries. */
 export type ValueForms = Pick<SourceVerifier, 'placeholder' | 'comparedJson'>
 
-/** Makes the cells of a column, so that a value has the same one after its column was widened. `original` is its current schema before the converter. */
+/**
+ * Creates a function that converts a column's values to canonical text, which stays the same if the column is widened.
+ * `original` is the column's current schema before conversion.
+ */
 export function cellMaker(schema: Schema | null, forms: ValueForms = {}, original?: Schema): (value: unknown) => Cell {
   const { placeholder, comparedJson } = forms
   const isLeftOut = placeholder === undefined ? isUnavailable : placeholderTest(placeholder)
@@ -54,7 +57,7 @@ function trimTrailingZeros(decimal: string): string {
   return decimal.includes('.') ? decimal.replace(/\.?0*$/, '') : decimal
 }
 
-/** Types whose cells are comparable have the same name. */
+/** Returns a type name that is the same for all schemas whose values can be compared. */
 export function comparableType(schema: Schema | null): string | null {
   if (schema === null) return null
   const [time] = TIMES[schema.name ?? ''] ?? []
@@ -65,8 +68,10 @@ export function comparableType(schema: Schema | null): string | null {
 }
 
 /**
- * Records without schemas do not show that a column was altered since, and converters write the current default for a null. A difference that either would
- * explain is not certain. `schema` is that of the column now, `decoded` what the converter keeps of it.
+ * Creates a check for differences that may be harmless. A schemaless record may predate a change to the column's type,
+ * or a converter may have replaced a null with the default.
+ *
+ * `schema` is the column's current schema, and `decoded` is that schema after a round trip through the converter.
  */
 export function columnUncertainty(
   name: string,
@@ -110,7 +115,7 @@ function isSameDecimal(old: string, now: string): boolean {
   return /^-?\d+\.\d+$/.test(now) && trimTrailingZeros(old) === trimTrailingZeros(now)
 }
 
-/** The column was an integer, or a decimal in Base64. */
+/** Returns the possible unscaled values of an old cell, which may be an integer or a Base64 decimal. */
 function unscaled(text: string): readonly bigint[] {
   return [...(WHOLE.test(text) ? [BigInt(text)] : []), ...(BASE64.test(text) ? [unscaledBytes(text)] : [])]
 }

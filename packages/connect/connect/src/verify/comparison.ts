@@ -9,17 +9,20 @@ export interface TopicChange {
   readonly at: RecordPosition
 }
 
-/** The topics and tables of a connector. The waits resolve with null, or with the reason why they were abandoned. */
+/**
+ * The two sides of a comparison: a connector's topics and its tables. Each wait resolves with null on success, or with
+ * the reason why it was abandoned.
+ */
 export interface Sides {
   readonly copy: 'topic' | 'table'
   /** The records from where the last call stopped to the current end of the topics. */
   records(): AsyncIterable<readonly TopicChange[]>
   tables(): readonly string[]
-  /** Waits until the tables show what was read from the topics. */
+  /** Waits until the tables reflect the records that were read from the topics. */
   tablesCaughtUp(): Promise<string | null>
-  /** `wants` indicates which rows are needed; others may come, too. */
+  /** Reads a table's rows. `wants` selects the keys that are needed, but other rows may be returned too. */
   rows(table: string, wants: (key: string) => boolean): AsyncIterable<readonly TableRow[]>
-  /** Waits until the topics have what was read from the tables. */
+  /** Waits until the topics reflect the rows that were read from the tables. */
   topicsCaughtUp(): Promise<string | null>
   /** Why a table cannot be compared at all; null if it can. */
   tableProblem(table: string): string | null
@@ -29,9 +32,9 @@ export interface Sides {
   formatKey(table: string, key: string): string
 }
 
-/** A key that is not known to be equal. */
+/** A key whose rows in the topic and the table have not been confirmed equal. */
 export interface Suspect extends Pick<KeyVerdict, 'table' | 'key' | 'place'> {
-  /** The topic certainly has a row that the table does not have. */
+  /** Whether the row is known to be in the topic but not in the table. */
   readonly isOnlyInTopic: boolean
 }
 
@@ -39,7 +42,7 @@ interface TableState {
   rows: number
   tally: Tally
   suspects: number
-  /** The suspects, unless they are too many: then all rows are spilled again. */
+  /** The suspect keys, or null if there are too many to hold. In that case, the next round spills all rows again. */
   keys: Set<string> | null
   readonly early: Map<number, RecordPosition>
   readonly late: Map<number, RecordPosition>
@@ -50,8 +53,10 @@ const MAX_ROUNDS = 4
 const MAX_KEYS_IN_MEMORY = 50_000
 
 /**
- * Compares topics and tables while both change. It has no clock and no I/O of its own. A round reads the topics to their end, the tables, and what the topics have got
- * meanwhile, and waits for the connector in between. The first round judges all keys, each further one the suspects of the one before.
+ * Compares topics and tables while both keep changing. It has no clock or I/O of its own.
+ *
+ * Each round reads the topics to their end, then the tables, then any new records, and waits for the connector between
+ * these steps. The first round checks all keys, and each later round rechecks only the remaining suspects.
  */
 export class Comparison {
   private readonly sides: Sides
@@ -69,7 +74,10 @@ export class Comparison {
     this.suspectLines = new Lines(options)
   }
 
-  /** Runs rounds until each difference was seen again and no key is changing. Another call checks the suspects again. */
+  /**
+   * Runs rounds until every difference has been seen twice and no key is still changing. Calling it again rechecks the
+   * suspects.
+   */
   async run(): Promise<void> {
     for (let rounds = 1; ; rounds++) {
       const { isFirst } = this
@@ -79,7 +87,10 @@ export class Comparison {
     }
   }
 
-  /** Reads the topics to their end. `changed` is notified of the records, with null for a truncation. */
+  /**
+   * Reads the topics to their end, and calls `changed` with each record's table and key. The key is null for a
+   * truncation.
+   */
   async follow(changed: (table: string, key: string | null) => void): Promise<void> {
     await this.readRecords('early', changed)
   }

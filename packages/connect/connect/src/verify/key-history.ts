@@ -1,15 +1,14 @@
 import type { Cell, RowImage } from '../verifier.ts'
 
-/** Where a record is. */
 export interface RecordPosition {
-  /** Stands for a partition of a topic. */
+  /** A number that identifies the topic partition. */
   readonly stream: number
   readonly offset: number
-  /** It orders the records of different partitions. */
+  /** The record timestamp, which orders records across partitions. */
   readonly timestamp: number
 }
 
-/** The row that the records of a key have built; null after a deletion. */
+/** A key's row after applying its records up to this position. The row is null after a delete. */
 export interface Version extends RecordPosition {
   readonly row: RowImage | null
 }
@@ -20,7 +19,7 @@ export type Verdict =
   | { readonly kind: 'changed'; readonly columns: readonly string[] }
   | { readonly kind: 'doubtful'; readonly reason: string }
 
-/** The last truncation of a table in each partition, before the table was read and since. */
+/** A table's last truncate event in each partition, both before (`early`) and after (`late`) the table was read. */
 export interface Truncations {
   readonly early: readonly RecordPosition[]
   readonly late: readonly RecordPosition[]
@@ -29,15 +28,18 @@ export interface Truncations {
 const EQUAL: Verdict = { kind: 'equal', newColumns: [] }
 
 /**
- * What one round knows of a key. It gets the records from before the table was read, then the row, then the records since. The row was read at some moment in
- * between, so it must be one of the versions from the last early record on. If none matches, and there is no late record, the difference is certain.
+ * The history of one key in one round: its records from before the table was read (early), its row, and its records
+ * since then (late).
+ *
+ * The row must match the last early version or a late version. If it matches none and there are no late records, the
+ * difference is certain.
  */
 export class KeyHistory {
-  /** Null if the topic has no record of the key. */
+  /** The key's latest version in the topic, or null if it has no record. */
   version: Version | null = null
-  /** Of the row in the table. */
+  /** The locator with which the source can reread the key's row. */
   locator: string | null = null
-  /** It was not equal in the last round. */
+  /** Whether the key failed to match in the previous round. */
   isSuspect = false
   private readonly truncations: Truncations
   private row: RowImage | null = null
@@ -86,7 +88,7 @@ export class KeyHistory {
     if (version === null || version.row === null) return compareRows(null, row)
     let order = -1
     for (const truncation of this.truncations.early) order = Math.max(order, compareOrder(truncation, version))
-    // Nothing orders the records of two partitions within one millisecond: either order is accepted.
+    // Records in different partitions with the same timestamp have no defined order, so accept either order.
     const isGone = order > 0 || (order === 0 && row === null)
     return compareRows(isGone ? null : version.row, row)
   }
@@ -109,7 +111,10 @@ function fillOmitted({ columns, cells }: RowImage, before: RowImage | null): Row
   return { columns, cells: cells.map(known) }
 }
 
-/** Compares the columns that both have: a column may have been added or dropped since the record. */
+/**
+ * Compares the columns that both rows have, because columns may have been added or dropped since the record was
+ * written.
+ */
 function compareRows(inTopic: RowImage | null, inTable: RowImage | null): Verdict {
   if (inTopic === null) return inTable === null ? EQUAL : { kind: 'onlyInTable' }
   if (inTable === null) return { kind: 'onlyInTopic' }

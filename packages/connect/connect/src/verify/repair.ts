@@ -4,22 +4,28 @@ import type { Comparison } from './comparison.ts'
 import type { Session } from './session.ts'
 import type { FollowedTable, SourceSides } from './source-sides.ts'
 
-/** With more or longer keys to reread, the whole table is read: each signal is in every offset until it is done, and an offset must fit into a record. */
+/**
+ * Limits on the keys to reread, above which the whole table is reread instead. Pending signals are stored in every
+ * offset, and an offset must fit in one record.
+ */
 const MAX_LOCATORS = 2_000
 const MAX_LOCATOR_BYTES = 128 << 10
 /** The maximum number of keys removed in one attempt. */
 const MAX_REMOVALS = 100_000
 
 interface Work {
-  /** Null for all rows. */
+  /** The locators of the rows to reread, or null for the whole table. */
   locators: string[] | null
   bytes: number
   readonly surplus: Set<string>
-  /** Further surplus keys wait for the next attempt. */
+  /** Whether more surplus keys remain for the next attempt. */
   hasMore: boolean
 }
 
-/** Lets the task of a source correct its topics. Only the task writes, in the order of the database's log, so that no newer change is undone. */
+/**
+ * Repairs a source's topics by sending signals to its task. Only the task writes, in database log order, so a repair
+ * never undoes a newer change.
+ */
 export class Repair {
   readonly advice = new Set<string>()
   private readonly session: Session
@@ -32,7 +38,10 @@ export class Repair {
     this.comparison = comparison
   }
 
-  /** Repairs the suspects of the last round. Resolves with whether any signal was sent, once its records are in the topics. */
+  /**
+   * Repairs the suspects of the last round, and waits for the resulting records. Resolves with whether any signal was
+   * sent.
+   */
   async attempt(): Promise<boolean> {
     const works = await this.collect()
     if (works.size === 0 || !(await this.isDelivered())) return false
@@ -40,7 +49,8 @@ export class Repair {
       const table = this.sides.followed.get(name) as FollowedTable
       this.session.step(`repairing ${name}`)
       if (surplus.size > 0) await this.remove(table, works)
-      // A surplus row may have a unique value of a row that is read again, which a sink would reject permanently.
+      // Reread only after all surplus rows are removed. One of them may hold a unique value that a reread row needs,
+      // and a sink would reject that row for good.
       if (surplus.size === 0 && !hasMore && locators?.length !== 0) await table.open.reread(locators)
       if (!(await this.isDelivered())) break
     }
@@ -66,8 +76,10 @@ export class Repair {
   }
 
   /**
-   * A surplus key may have been inserted since it was judged. If that was before the task began to watch, the topic has the record by the time the task has passed
-   * the signal. If it was later, the task knows. Keys whose removal was lost, as by a restart of the task, stay in `surplus`.
+   * Removes surplus keys from a topic, unless they were inserted after the comparison. An insert before the watch began
+   * is in the topic once the task passes the watch signal, and the task itself notices a later insert.
+   *
+   * Keys whose removal was lost, for example in a task restart, stay in `surplus`.
    */
   private async remove({ name, open, format }: FollowedTable, works: ReadonlyMap<string, Work>): Promise<void> {
     const watch: KeyWatch = await open.watch()
@@ -89,7 +101,10 @@ export class Repair {
     await this.dropChanged(works)
   }
 
-  /** Waits for the task, and drops the surplus keys that have got a record. Resolves with false if the task has not got there. */
+  /**
+   * Waits for the task to catch up, then drops the surplus keys that have new records. Resolves with false if the task
+   * did not catch up.
+   */
   private async dropChanged(works: ReadonlyMap<string, Work>): Promise<boolean> {
     if (!(await this.isDelivered())) return false
     await this.comparison.follow((table, key) => {

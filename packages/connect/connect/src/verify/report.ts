@@ -6,17 +6,17 @@ export type DifferenceKind = 'missing' | 'surplus' | 'changed'
 /** A key whose rows differ. */
 export interface Difference {
   readonly kind: DifferenceKind
-  /** As JSON, in text so that large numbers keep their digits. */
+  /** The key as JSON text, so that large numbers keep their digits. */
   readonly key: string
   readonly columns?: readonly string[]
 }
 
-/** Differences with their full counts, and the first keys of each kind. */
+/** The total number of differences of each kind, with the first few keys as examples. */
 export interface Differences extends Readonly<Record<DifferenceKind, number>> {
   readonly keys: readonly Difference[]
 }
 
-/** What could not be compared. Without `count` it is the whole table. */
+/** Rows that could not be compared. If `count` is absent, this applies to the whole table. */
 export interface Unverified {
   readonly reason: string
   readonly count?: number
@@ -26,13 +26,13 @@ export interface Unverified {
 /** What a verification has found out about a table. */
 export interface TableReport {
   readonly table: string
-  /** How many rows were read from it. */
+  /** How many rows were read from the table. */
   readonly rows: number
   readonly differences: Differences
   /** What differed before a repair. */
   readonly beforeRepair?: Differences
   readonly unverified: readonly Unverified[]
-  /** Columns that were not compared in this many rows, because the last record of the row does not have them. */
+  /** For each column, the number of rows in which it was not compared because the row's last record lacks it. */
   readonly newColumns: Readonly<Record<string, number>>
 }
 
@@ -47,7 +47,7 @@ export interface VerifyReport {
   readonly advice: readonly string[]
 }
 
-/** What a verification does now, and how many records and rows it has read. */
+/** The current step of a verification, and how many records and rows it has read. */
 export interface VerifyProgress {
   readonly step: string
   readonly records: number
@@ -60,7 +60,7 @@ export type VerifyLine =
   | { readonly report: VerifyReport }
   | { readonly error: string }
 
-/** The maximum number of keys of a table that are listed for each kind of difference, and for each reason. */
+/** The maximum number of keys listed per table, for each kind of difference and each reason for not verifying. */
 const NAMED_KEYS = 100
 const MAX_REASONS = 20
 

@@ -3,7 +3,7 @@ import type { Cell, ComparedColumn, KeyedRow, RowImage } from '../verifier.ts'
 import { KeyHistory, type RecordPosition, type Truncations, type Verdict, type Version } from './key-history.ts'
 import { Spill, type SpillOptions } from './spill.ts'
 
-/** A row of a table, with the text by which a source finds it again. */
+/** A table row, with the locator that a source needs to reread it. */
 export interface TableRow extends KeyedRow {
   readonly place?: string
 }
@@ -17,10 +17,10 @@ export interface KeyVerdict {
   readonly place: string | null
 }
 
-/** Longer values are replaced by their SHA-256, which has 44 characters. */
+/** Values longer than this are replaced by their SHA-256 digest, which has 44 characters. */
 const MAX_CELL_LENGTH = 43
 
-/** Interns values that many lines share as numbers. */
+/** Assigns numbers to values that many spilled lines share. */
 class Interner<Thing> {
   readonly all: Thing[] = []
   private readonly numbers = new Map<Thing, number>()
@@ -54,7 +54,10 @@ function digest(cell: Cell): Cell {
   return DIGEST + hash('sha256', cell, 'base64')
 }
 
-/** Marks a value that is a digest already, so that a row can be packed again. No text of a real row begins with this noncharacter. */
+/**
+ * Marks a value that is already a digest, so that encoding a row again does not rehash it. Real values never start with
+ * this Unicode noncharacter.
+ */
 const DIGEST = '\uFFFF'
 
 type Line =
@@ -62,7 +65,7 @@ type Line =
   | readonly [key: string, table: number, kind: 'row', PackedRow, place: string | null]
   | readonly [key: string, table: number, kind: 'suspect']
 
-/** Collects records and rows in a spill, and then judges key by key. */
+/** One comparison round. It spills records and rows to buckets, and then compares them key by key. */
 export class Round {
   private readonly codec: RowCodec
   private readonly spill: Spill
@@ -81,7 +84,7 @@ export class Round {
     this.add([key, this.codec.tables.intern(table), 'row', this.codec.pack(row), place ?? null])
   }
 
-  /** Takes over a key from the round before. */
+  /** Carries a suspect key over from the previous round. */
   suspect(judged: KeyVerdict): void {
     this.add([judged.key, this.codec.tables.intern(judged.table), 'suspect'])
     if (judged.version !== null) this.record('early', judged, judged.version)

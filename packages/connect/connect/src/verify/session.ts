@@ -9,14 +9,14 @@ export interface SessionDeps {
   readonly signal: AbortSignal
   /** How long a wait may go without progress. */
   readonly timeoutMs: number
-  /** `paused` or `stopped`; null if the connector should run. */
+  /** Returns `paused` or `stopped`, or null if the connector should be running. */
   readonly rest: () => string | null
-  /** Whether the connector has other settings than those with which the verification began. */
+  /** Whether the connector's configuration has changed since the verification began. */
   readonly isReconfigured: () => boolean
 }
 
 const POLL_INTERVAL_MS = 100
-/** How many timeouts a connector gets that makes progress but never catches up. */
+/** The longest wait, as a multiple of the timeout, for a connector that makes progress but never catches up. */
 const MAX_TIMEOUTS = 30
 
 /** What all parts of one verification share: its progress, its cancellation, and how it waits. */
@@ -49,7 +49,7 @@ export class Session {
     this.text = text
   }
 
-  /** Resolves with null when the connector has got there, else with the reason why it has not. */
+  /** Waits for the connector to catch up. Resolves with null on success, or with the reason why it did not. */
   awaitConnector(wait: Wait): Promise<string | null> {
     return this.await(wait, this.rest)
   }
@@ -70,7 +70,10 @@ export class Session {
     return null
   }
 
-  /** The message of an error that concerns one table. Throws if the verification has ended, and for a denial. */
+  /**
+   * Returns the message for an error that affects only one table. Throws instead on an authorization error, or if the
+   * verification was canceled.
+   */
   describeError(error: unknown): string {
     this.signal.throwIfAborted()
     if (isAccessError(error)) throw error

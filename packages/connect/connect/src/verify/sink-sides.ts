@@ -12,7 +12,7 @@ export interface SinkDeps {
   readonly verifier: SinkVerifier
   readonly conversion: ConversionDeps
   readonly group: string
-  /** Empty if the connector has a pattern. */
+  /** The sink's topics. Empty if it uses `topics.regex`. */
   readonly topics: readonly string[]
   readonly reads: (topic: string) => boolean
 }
@@ -26,9 +26,9 @@ export class SinkSides implements Sides {
   private readonly topicsOfTables = new Map<string, Set<string>>()
   private readonly withRecords = new Set<string>()
   private readonly problems = new Map<string, string>()
-  /** The offset after the last record of each partition that does something to a table. */
+  /** For each partition, the offset after the last record that affects a table. */
   private readonly ends = new Map<number, SinkOffset>()
-  /** The last record of each partition whose effect is not known. */
+  /** For each partition, the last record whose effect on a table is unknown. */
   private readonly unread = new Map<number, SinkOffset>()
 
   constructor(session: Session, deps: SinkDeps) {
@@ -56,7 +56,7 @@ export class SinkSides implements Sides {
     })
   }
 
-  /** A sink stores only what is in its topics. */
+  /** There is nothing to wait for, because a sink's tables are never ahead of its topics. */
   topicsCaughtUp(): Promise<null> {
     return Promise.resolve(null)
   }
@@ -108,7 +108,10 @@ export class SinkSides implements Sides {
     return key
   }
 
-  /** Only records name a table, so these topics stand for theirs in the report. */
+  /**
+   * Returns the topics whose records were all deleted. Only records reveal a table's name, so the report names these
+   * topics instead.
+   */
   private emptied(): readonly string[] {
     return [...this.topics.shortened].filter((topic) => !this.withRecords.has(topic)).map((topic) => `topic ${topic}`)
   }
@@ -126,7 +129,10 @@ export class SinkSides implements Sides {
     return made === null ? [] : this.deps.verifier.changesOf(made)
   }
 
-  /** The sink may still have stored the record, with other settings or at another time. */
+  /**
+   * Marks a record's effect as unknown. Although it fails now, the sink may have stored it earlier or with other
+   * settings.
+   */
   private failed(record: ConsumedRecord, error: unknown): readonly SinkChange[] {
     const { topic, partition, offset } = record
     this.unread.set(this.topics.recordPosition(record).stream, { topic, partition, offset })

@@ -20,19 +20,21 @@ interface Shape {
 const CANNOT_FOLLOW = 'its transformations cannot be followed'
 
 /**
- * How the rows of one table look in their topic. Rows take the same path as the connector's own records, through transformations and converters and back, so
- * that both sides lose the same information. The effect of the transformations is determined by applying them to an example.
+ * Describes how one table's rows appear in its topic.
+ *
+ * Rows are passed through the connector's transformations and converters and decoded again, so that both sides of the
+ * comparison lose the same information. The effect of the transformations is inferred from an example record.
  */
 export class SourceFormat {
   readonly topic: string
-  /** Whether the deletion of a row leaves a record that shows it. */
+  /** Whether deleting a row produces a record in the topic. */
   hasDeletions = false
   private readonly table: string
   private readonly deps: SourceFormatDeps
   private readonly example: SourceRecord
   private readonly isEnvelope: boolean
   private readonly keyNames: readonly string[]
-  /** Of a row, before the converter. */
+  /** The row schema before it passes through the converter. */
   private readonly rowSchema: Schema | null
   /** Fields that describe the change instead of the row, such as `__op`. */
   private metadata: ReadonlySet<string> = new Set()
@@ -53,7 +55,7 @@ export class SourceFormat {
     this.keyNames = Object.keys(toFields(made.key.value))
   }
 
-  /** Whether transformations choose the topic, so that it may be that of other tables, too. */
+  /** Whether transformations choose the topic, in which case other tables may share it. */
   get isRouted(): boolean {
     return this.topic !== this.example.topic
   }
@@ -69,7 +71,7 @@ export class SourceFormat {
     return format
   }
 
-  /** What a record of the topic does; null if it names no row. */
+  /** Converts a topic record to a row change, or null if it identifies no row. */
   async toChange({ topic, key, value, headers }: ConsumedRecord): Promise<RowChange | null> {
     const { table, deps } = this
     const data = await deps.converters.value.decode(topic, value, headers)
@@ -92,11 +94,11 @@ export class SourceFormat {
     return { key, row: this.toRowImage(row, this.isEnvelope ? afterSchema(made.value.schema) : made.value.schema) }
   }
 
-  /** The key of the connector that becomes a key of the topic; null if none is found. */
+  /** Finds the source key that produces a given topic key, or null if none is found. */
   async toSourceKey(key: string, open: OpenSourceTable): Promise<Data | null> {
     const schema = this.example.key?.schema ?? null
     const values = parseExactly(key) as readonly unknown[]
-    // A decimal is text with its digits if the converter has schemas, and Base64 if it has none.
+    // Try both forms of decimals: digits if the converter keeps schemas, and Base64 if it does not.
     for (const hasDigits of [true, false])
       try {
         const fields = (schema?.fields ?? []).map(({ name, schema: own }, at) => {
@@ -106,7 +108,7 @@ export class SourceFormat {
         const made = open.deletion(candidate).flatMap((record) => this.transform(record) ?? [])
         if (made[0] !== undefined && keyText(await this.roundTrip('key', made[0].key)) === key) return candidate
       } catch {
-        // The values do not fit the key in this form.
+        // The values do not fit this form, so try the next.
       }
     return null
   }
@@ -139,7 +141,7 @@ export class SourceFormat {
     return converter.decode(this.topic, typeof encoded === 'string' ? Buffer.from(encoded) : encoded)
   }
 
-  /** Null for a deletion. */
+  /** Extracts the row from a record value. Returns null for a delete. */
   private extractRow({ schema, value }: Data): Data | null {
     if (value === null || value === undefined) return null
     const fields = toFields(value)
@@ -148,7 +150,9 @@ export class SourceFormat {
     return after === null || fields['op'] === 'd' ? null : { schema: afterSchema(schema), value: after }
   }
 
-  /** `before` is the schema that a row of the table had before the converter. */
+  /**
+   * Converts a row to comparable cells. For a table row, `before` is its schema before it passed through the converter.
+   */
   private toRowImage(row: Data, before: Schema | null): RowImage {
     const schema = before ?? row.schema
     let shape = schema === null ? undefined : this.bySchema.get(schema)
@@ -188,7 +192,10 @@ function afterSchema(envelope: Schema | null): Schema | null {
   return envelope?.fields?.find(({ name }) => name === 'after')?.schema ?? null
 }
 
-/** `StringConverter` writes a struct as JSON. A single value is a field of its own. */
+/**
+ * Returns a value's fields, parsing the JSON that `StringConverter` writes for a struct. A scalar becomes a single
+ * field.
+ */
 function toFields(value: unknown): Fields {
   if (typeof value === 'string' && /^\{".*\}$/s.test(value))
     try {
@@ -200,7 +207,7 @@ function toFields(value: unknown): Fields {
   return isStruct ? (value as Fields) : { value }
 }
 
-/** Without the names, so that a key stays the same when its column is renamed. */
+/** Serializes a key without its field names, so that it stays the same when a column is renamed. */
 function keyText({ value }: Data): string {
   return anyJson(Object.values(toFields(value)))
 }
@@ -208,7 +215,7 @@ function keyText({ value }: Data): string {
 /** The fields that identify the table of a change. */
 const OF_TABLE: ReadonlySet<string> = new Set(['connector', 'name', 'db', 'schema', 'table', 'after'])
 
-/** The same row in a change event that differs in everything else. */
+/** Returns a change event with the same row but different metadata. */
 function asOtherChange(record: SourceRecord): SourceRecord {
   const { schema, value } = record.value
   const event = schema === null ? {} : (otherValue(schema, value, OF_TABLE) as Fields)

@@ -17,7 +17,7 @@ export interface FollowedTable {
 export interface SourceDeps {
   readonly verifier: SourceVerifier
   readonly conversion: ConversionDeps
-  /** The topics that other sources have written, each with the name of one of them. */
+  /** Maps each topic that other source connectors write to the name of one such connector. */
   readonly foreignTopics: ReadonlyMap<string, string>
 }
 
@@ -48,7 +48,8 @@ export class SourceSides implements Sides {
   static async of(session: Session, deps: SourceDeps): Promise<SourceSides> {
     const { verifier } = deps
     const sides = new SourceSides(session, verifier)
-    // During a snapshot all rows would be suspects. If the connector is stalled, the rounds report it.
+    // Wait for any running snapshot, during which all rows would look different. If the connector is stalled, the
+    // comparison reports that later.
     await sides.topicsCaughtUp()
     for (const table of await verifier.tables()) await sides.add(table, deps)
     return sides
@@ -127,7 +128,7 @@ export class SourceSides implements Sides {
         throw error
       })
       const format = await SourceFormat.of(name, open, { ...conversion, forms: this.verifier })
-      // Its rows would be surplus, and a repair would remove them.
+      // Refuse a topic shared with another connector, whose rows would look surplus and be removed by a repair.
       const writer = foreignTopics.get(format.topic)
       if (writer !== undefined) throw new Error(`it shares the topic ${format.topic} with the connector ${writer}`)
       const other = this.byTopic.get(format.topic)

@@ -3,7 +3,7 @@ import { type FileHandle, open, unlink } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
-/** Text that is appended and read back. */
+/** Temporary storage for text, which is appended and later read back. */
 export interface Scratch {
   append(text: string): Promise<void>
   read(): AsyncIterable<string>
@@ -14,14 +14,17 @@ export interface SpillOptions {
   readonly scratch: () => Scratch
   /** The number of characters that are buffered before they are written. */
   readonly bufferSize: number
-  /** A larger bucket is divided before it is read. */
+  /** A bucket larger than this is split before it is read. */
   readonly bucketSize: number
 }
 
 export const ON_DISK: SpillOptions = { scratch: temporaryFile, bufferSize: 2 << 20, bucketSize: 6 << 20 }
 
 const BITS = 6
-/** The hash has no bits for further levels. A bucket that is still too large has many lines of few keys. */
+/**
+ * The maximum depth of bucket splitting, which uses up all bits of the hash. A bucket that is still too large has many
+ * lines but few keys.
+ */
 const LEVELS = 4
 
 /** Lines in the order in which they were added. */
@@ -84,14 +87,14 @@ export class Spill {
     this.waiting += line.length
   }
 
-  /** Call it after each batch of lines. */
+  /** Writes out the buffered lines if the buffer is full. Call this after each batch. */
   async drain(): Promise<void> {
     if (this.waiting < this.options.bufferSize) return
     this.waiting = 0
     for (const bucket of this.buckets) await bucket.flush()
   }
 
-  /** Each bucket is gone when the next one is taken. */
+  /** Yields the buckets one at a time. Each is discarded when the next is requested. */
   async *take(keyOf: (line: string) => string): AsyncGenerator<Lines> {
     for (const bucket of this.buckets) {
       if (bucket.size > this.options.bucketSize && this.level < LEVELS) yield* this.splitBucket(bucket, keyOf)
@@ -128,7 +131,7 @@ function fnv1a(text: string): number {
 
 const READ_BYTES = 256 << 10
 
-/** The file is unlinked immediately, so that not even a killed worker leaves it behind. */
+/** Creates a temporary file and unlinks it immediately, so that even a killed worker leaves nothing behind. */
 function temporaryFile(): Scratch {
   const path = join(tmpdir(), `millrace-verify-${randomUUID()}`)
   const opening = open(path, 'ax+', 0o600).then(async (file): Promise<FileHandle> => {

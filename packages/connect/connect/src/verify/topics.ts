@@ -12,9 +12,9 @@ interface Stream {
   next: number
 }
 
-/** Reads the committed records of topics, each of them once, in several steps. */
+/** Reads the committed records of topics incrementally, returning each record once. */
 export class Topics {
-  /** Topics whose first records are gone for another reason than compaction. */
+  /** The topics whose oldest records were deleted by something other than compaction. */
   readonly shortened = new Set<string>()
   private readonly session: Session
   private readonly client: Client
@@ -34,7 +34,10 @@ export class Topics {
     return { stream: this.streams.get(`${topic} ${partition}`)?.number ?? 0, offset, timestamp }
   }
 
-  /** The records from where the last call stopped to the current end. Waits for transactions that are open there. */
+  /**
+   * Reads from where the last call stopped to the current end of the topics, waiting for any open transactions in that
+   * range.
+   */
   async *read(): AsyncGenerator<readonly ConsumedRecord[]> {
     const { session } = this
     session.step('reading the topics')
@@ -43,13 +46,13 @@ export class Topics {
     const late = new AbortController()
     const timer = setTimeout(() => late.abort(), 2 * session.timeoutMs)
     const signal = AbortSignal.any([session.signal, late.signal])
-    // `until: 'end'` would stop before an open transaction, and the next call begins after it.
+    // Do not use `until: 'end'`. It would stop before an open transaction, whose records the next call would then skip.
     const consumer = this.client.consumer({ assign, prefetchBytes: PREFETCH_BYTES, signal })
     try {
       for await (const records of consumer.batches()) {
         session.counts.records += records.length
         yield records
-        // Tasks and heartbeats of the worker share the thread.
+        // Yield to the event loop, which the worker's tasks and heartbeats share.
         await nextTurn()
         timer.refresh()
       }
@@ -67,7 +70,7 @@ export class Topics {
   private async unread() {
     const { admin } = this.session.clients.admin
     const topics = (await admin.listTopics()).filter(({ name }) => this.isWanted(name))
-    // A topic that is hidden from the user would look empty, and all its rows missing.
+    // Check for topics that ACLs hide. They would look empty, and all their rows would be reported as missing.
     const listed = new Set(topics.map(({ name }) => name))
     for (const topic of this.named()) {
       const denial = listed.has(topic) ? null : await denialFor(admin, topic)

@@ -18,7 +18,7 @@ import { ON_DISK } from './spill.ts'
 
 export interface VerificationDeps {
   readonly name: string
-  /** With the secrets in place of their references. */
+  /** The connector's configuration, with secret references resolved. */
   readonly properties: Properties
   readonly workerProperties: Properties
   readonly registries: Registries
@@ -32,7 +32,7 @@ export interface VerificationDeps {
 type Outcome = Pick<VerifyReport, 'tables' | 'advice'>
 
 const BUFFER_BYTES = 32 << 20
-/** A signal is lost when the task restarts at the wrong moment. */
+/** A repair gets several attempts, because a task restart can lose its signals. */
 const REPAIR_ATTEMPTS = 3
 
 /** Compares the topics of a connector with its tables. Rejects if it cannot start or continue. */
@@ -90,7 +90,7 @@ function sinkAdvice(name: string): string {
   return `A repair changes nothing in the tables of a sink. Delete surplus rows with SQL. For missing and changed rows, use insert.mode=upsert and trigger an incremental snapshot at the source. Or, if the topics still have all rows: stop the connector, empty all its tables, send DELETE /connectors/${encodeURIComponent(name)}/offsets to a worker, and resume it.`
 }
 
-/** Closing the connection aborts pending database calls, so it is closed as soon as the caller disconnects. */
+/** Opens a verifier that is closed as soon as the caller disconnects, which aborts its pending database calls. */
 async function openVerifier<Verifier extends { close(): Promise<void> }>(
   stack: AsyncDisposableStack,
   { session: { signal } }: VerificationDeps,
@@ -131,7 +131,7 @@ function createContext(connector: Connector, deps: VerificationDeps): SourceCont
     requestTaskConfigs: () => undefined,
     offset: (partition) => offsets.readToEnd().then(() => offsets.get(name, partition)),
     offsets: () => offsets.readToEnd().then(() => offsets.all(name)),
-    // A comparison must not leave out rows.
+    // Never skip an unconvertible row, because the comparison must be complete.
     reject: (_position: unknown, error: unknown) => {
       throw error
     },

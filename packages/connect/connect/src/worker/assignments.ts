@@ -16,9 +16,9 @@ import type { TaskRunner } from './task-runner.ts'
 
 /** The metadata that each worker shares with the others. */
 interface MemberData {
-  /** The URL of its REST API. */
+  /** The URL of the worker's REST API. */
   readonly url: string
-  /** It has seen all configurations before this offset, and runs no task with an older one. */
+  /** The worker has read the config topic up to this offset, and runs no task with an outdated configuration. */
   readonly seen: number
 }
 
@@ -31,7 +31,7 @@ export interface AssignmentDeps {
   /** The advertised URL of this worker. */
   readonly url: string
   readonly createRunner: (connector: string, task: number, mayWrite: () => boolean) => TaskRunner
-  /** The group has rebalanced; `isLeader` indicates whether this worker is now the leader. */
+  /** Called after each rebalance, with whether this worker is now the leader. */
   readonly onRebalance: (isLeader: boolean, generation: number) => void
   readonly failed: (error: Error) => void
 }
@@ -40,13 +40,16 @@ interface OwnTask {
   readonly connector: string
   readonly task: number
   readonly runner: TaskRunner
-  /** The commit of the configuration with which it runs; null when it does not. */
+  /**
+   * The config topic offset at which the running task's configuration was committed, or null if the task is not
+   * running.
+   */
   committedAt: number | null
 }
 
 /**
- * The tasks of this worker. The worker group distributes all tasks. Tasks with a new configuration start when every worker has stopped those with the
- * old one, so that no two read the same data.
+ * Runs the tasks that the worker group assigns to this worker. Reconfigured tasks start only after every worker has
+ * stopped the old ones, so that no two tasks read the same data.
  */
 export class Assignments {
   generation = 0
@@ -85,7 +88,10 @@ export class Assignments {
     })
   }
 
-  /** A worker that is denied its group when it starts does not start. One that has been a member keeps serving statuses, and joins again after the grant. */
+  /**
+   * Handles a failure of the group membership. An authorization error is fatal at startup. Later, the worker keeps
+   * serving statuses, and rejoins once the ACL is granted.
+   */
   private groupFailed(error: Error): void {
     const { config, denials, failed } = this.deps
     if (!isAccessError(error) || this.generation === 0)
@@ -137,7 +143,7 @@ export class Assignments {
     return this.refreshing
   }
 
-  /** Resolves when every worker runs only tasks that were configured before this offset of the config topic. */
+  /** Resolves when every worker has read the config topic up to this offset, and stopped its outdated tasks. */
   async everyoneHasSeen(offset: number): Promise<void> {
     while (this.lowestSeen < offset) await this.waitForRebalance()
   }
@@ -218,7 +224,7 @@ export class Assignments {
     this.ending.set(key, ended)
     await ended
     this.ending.delete(key)
-    // The task may have come back meanwhile.
+    // The task may have been assigned to this worker again while it was stopping.
     this.reconcile()
   }
 

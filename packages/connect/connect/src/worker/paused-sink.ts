@@ -15,9 +15,11 @@ export interface PausedSinkDeps {
 }
 
 /**
- * Keeps the offsets of a paused sink from expiring, until the signal is aborted. Its group is empty, so that operators
- * can reset the offsets. Apache Kafka counts their retention from the departure of the last member, whatever is
- * committed later, so a member has to join from time to time. Does nothing for a source. Never rejects.
+ * Keeps a paused sink's offsets from expiring, until the signal is aborted. Does nothing for a source, and never
+ * rejects.
+ *
+ * A paused sink leaves its group, so that operators can reset its offsets. Apache Kafka counts offset retention from
+ * when the group became empty, regardless of later commits, so a member has to join periodically.
  */
 export async function keepSinkOffsets(deps: PausedSinkDeps, stored: Properties, signal: AbortSignal): Promise<void> {
   const intervalMs = await visitIntervalMs(deps, signal).catch(() => VISIT_INTERVAL_MS)
@@ -30,7 +32,10 @@ export async function keepSinkOffsets(deps: PausedSinkDeps, stored: Properties, 
   }
 }
 
-/** Shortens the interval for a short retention. Rejects if the worker may not describe the settings of the brokers. */
+/**
+ * Returns how often to join the group, based on the brokers' offset retention. Rejects if the worker may not describe
+ * the broker configs.
+ */
 async function visitIntervalMs({ resources }: PausedSinkDeps, signal: AbortSignal): Promise<number> {
   const { admin } = resources.client
   const { brokers } = await admin.describeCluster({ signal })

@@ -24,7 +24,7 @@ export interface PlannerDeps {
   readonly secrets: Secrets
   readonly log: Logger
   readonly denials: WorkerDenials
-  /** Who reports, and in which generation of the group. */
+  /** Returns the worker ID and group generation to include in status reports. */
   readonly reporter: () => Pick<Status, 'worker_id' | 'generation'>
   /** See `Assignments.everyoneHasSeen`. */
   readonly everyoneHasSeen: (offset: number) => Promise<void>
@@ -32,7 +32,7 @@ export interface PlannerDeps {
 
 interface Plan {
   running: Promise<void>
-  /** Something has changed since the plan began. */
+  /** Whether the connector has changed since planning began. */
   isOutdated: boolean
   failures: number
   retry: NodeJS.Timeout | null
@@ -40,7 +40,7 @@ interface Plan {
 
 const MAX_RETRY_BACKOFF_MS = 60_000
 
-/** What the leader of the workers does: it divides the work of each connector into tasks, and stores their configurations. */
+/** Runs on the leader. It divides each connector's work into tasks, and stores their configurations. */
 export class Planner {
   private readonly deps: PlannerDeps
   private readonly plans = new Map<string, Plan>()
@@ -50,7 +50,7 @@ export class Planner {
     this.deps = deps
   }
 
-  /** Starts when this worker becomes the leader, and stops when another one does. */
+  /** Starts or stops planning as this worker gains or loses leadership. */
   lead(isLeader: boolean): void {
     if (isLeader === (this.stopController !== null)) return
     this.stopController?.abort()
@@ -60,14 +60,14 @@ export class Planner {
     if (this.stopController !== null) void this.planAll(this.stopController.signal)
   }
 
-  /** The last writes of the previous leader may not have arrived here yet. */
+  /** Plans all connectors. It first catches up with the config topic, to see the previous leader's last writes. */
   private async planAll(signal: AbortSignal): Promise<void> {
     const { configs, log } = this.deps
     await configs.topic.readToEnd().catch((error: unknown) => log.warn({ error }, 'config topic cannot be read'))
     if (!signal.aborted) for (const name of configs.names) this.changed(name)
   }
 
-  /** A connector has changed, or one of its tasks requests a reconfiguration. */
+  /** Called when a connector has changed, or one of its tasks requests a reconfiguration. */
   changed(name: string): void {
     if (this.stopController === null) return
     const { signal } = this.stopController
@@ -83,7 +83,7 @@ export class Planner {
     })
   }
 
-  /** Never rejects. */
+  /** Computes and stores one connector's task configurations. Never rejects. */
   private async plan(name: string, plan: Plan, signal: AbortSignal): Promise<void> {
     const stored = this.deps.configs.get(name)
     try {
@@ -128,7 +128,10 @@ export class Planner {
       this.deps.log.warn({ connector: name, keys }, 'some settings of the connector have no effect and are ignored')
   }
 
-  /** The connector may have changed meanwhile, so that another plan follows; or this worker stalled, and another one leads. */
+  /**
+   * Whether the plan is still valid. The connector may have changed, or this worker may have stalled and lost
+   * leadership.
+   */
   private async isCurrent({ name, config, target }: StoredConnector, signal: AbortSignal): Promise<boolean> {
     await this.deps.configs.topic.readToEnd()
     const now = this.deps.configs.get(name)
@@ -142,7 +145,10 @@ export class Planner {
     throw new Error(`There is no connector ${name}. Install its package on the workers, or name it in plugin.path.`)
   }
 
-  /** When there are fewer tasks than before, a lost worker may still run one that has no successor. This fences all of them. */
+  /**
+   * Fences the producers of all old tasks. This is needed when the task count shrinks, because a lost worker may still
+   * run a task that has no successor to fence it.
+   */
   private async fenceTasks(
     connector: Connector,
     { name, tasks }: StoredConnector,
@@ -173,7 +179,7 @@ export class Planner {
   }
 }
 
-/** The settings that each task gets besides those of the connector. Throws when the configuration is invalid. */
+/** Returns each task's additional settings. Throws if the configuration is invalid. */
 async function computeTaskConfigs(
   connector: Connector,
   properties: Properties,

@@ -14,7 +14,7 @@ import type { RunResources, TaskRunDeps } from './task-context.ts'
 
 const MAX_PREFETCH_BYTES = 32 << 20
 
-/** A run of a sink task: from its topics to the task. */
+/** One run of a sink task, which consumes its topics and delivers the records to it. */
 export class SinkRun<Keys extends ConfigKeys> {
   private readonly deps: TaskRunDeps
   private readonly resources: RunResources
@@ -68,11 +68,14 @@ export class SinkRun<Keys extends ConfigKeys> {
     }
   }
 
-  /** To a consumer group, a topic that the user may not describe looks like one that does not exist yet. */
+  /**
+   * Throws if the user may not describe a topic. A consumer group would silently treat it as a topic that does not
+   * exist yet.
+   */
   private async checkTopics(): Promise<void> {
     const { admin } = this.resources.clients.consumer
     for (const topic of this.settings.topics) {
-      // The consumer itself reports an invalid name, and waits for a cluster that does not respond.
+      // Ignore other errors: the consumer itself reports an invalid name, and waits for an unresponsive cluster.
       const denial = await denialFor(admin, topic, this.deps.stopController.signal).catch(() => null)
       if (denial !== null) throw denial.needing('read')
     }
@@ -98,7 +101,7 @@ export function sinkSubscription(
   config: RunResources['config'],
 ): SinkSubscription {
   return {
-    // With the newer protocol the brokers would keep the partitions of a killed worker for 45 s.
+    // Use the classic protocol. With the newer one, brokers would keep a killed worker's partitions for 45 s.
     protocol: 'classic',
     sessionTimeoutMs: config['session.timeout.ms'],
     ...consumerOptions(config.properties, properties),

@@ -15,21 +15,21 @@ import { runSourceTask } from '../tasks/source-loop.ts'
 import type { RunResources, TaskRunDeps } from './task-context.ts'
 import { TopicCreation } from './topic-creation.ts'
 
-/** The buffer of a producer, unless `buffer.memory` sets it. Even with a cluster that responds after 50 ms it is enough for 40 MB a second. */
+/** The producer's default `buffer.memory`. It is enough for 40 MB/s even at 50 ms of latency. */
 const BUFFER_BYTES = 2 << 20
 
-/** Unless `transaction.timeout.ms` sets it. */
+/** The default for `transaction.timeout.ms`. */
 const TRANSACTION_TIMEOUT_MS = 60_000
 
-/** A run of a source task: from the task to its topics, at least or exactly once. */
+/** One run of a source task, which writes its records at least once or exactly once. */
 export class SourceRun<Keys extends ConfigKeys> {
   private readonly deps: TaskRunDeps
   private readonly resources: RunResources
   private readonly context: TaskContext<ConfigOf<Keys>>
   private readonly settings: SourceSettings
-  /** What has stopped the task while it waited for its source. */
+  /** The error that stopped the task while it was waiting for its source. */
   private failure: { readonly error: unknown } | null = null
-  /** Unlike `failure`, this includes errors while the task stops. */
+  /** Whether any error has occurred. Unlike `failure`, this includes errors during shutdown. */
   private hasFailed = false
 
   constructor(deps: TaskRunDeps, resources: RunResources, context: TaskContext<ConfigOf<Keys>>) {
@@ -39,34 +39,36 @@ export class SourceRun<Keys extends ConfigKeys> {
     this.settings = validConfig(SOURCE_KEYS, context.properties)
   }
 
-  /** `lastError` has ended the previous run. */
+  /** Runs the task. `lastError` is the error that ended the previous run. */
   async run(connector: SourceConnector<Keys>, lastError: unknown): Promise<void> {
     const { client, config, offsets } = this.resources
     const { stopController, mayWrite } = this.deps
     if (isAccessError(lastError)) await this.checkSchema(lastError as Error)
-    // A task that was lost while it was loaded must not fence the next one.
+    // If the task was reassigned while it was loading, stop before its producer fences the new owner.
     if (!mayWrite()) return
     const isExact = this.writesExactlyOnce(connector)
     const options = producerOptions(config.properties, this.context.properties)
     const { transactionTimeoutMs = TRANSACTION_TIMEOUT_MS } = options
     const task = connector.createTask()
     const producer = this.producer(options, isExact ? transactionTimeoutMs : null)
-    // It authenticates as the worker, because the user of the connectors may lack the permission to write offsets.
+    // Write offsets as the worker's user, because the connector's user may lack that permission.
     const offsetProducer = client.producer({ lingerMs: 0, mayWrite })
     const close = (timeoutMs: number): Promise<unknown> =>
       Promise.all([producer, offsetProducer].map((one) => one.close({ timeoutMs })))
     const { signal } = stopController
-    // A task that is lost does not wait for its records. `mayWrite` can drop tasks, so it is not called during a restart, which aborts the signal.
+    // If the task was reassigned, close its producers without flushing. The check is deferred because `mayWrite` can
+    // drop tasks, which must not happen in the middle of a restart.
     const lost = (): void => queueMicrotask(() => void (mayWrite() || close(0)))
     signal.addEventListener('abort', lost, { once: true })
     try {
-      // Fences the producer of an older task, and ends its open transaction, before the offsets are read.
+      // An empty transaction fences the previous task's producer and ends its open transaction, before the offsets are
+      // read.
       if (isExact) await producer.transaction(() => undefined)
       await offsets.readToEnd()
       const deps = { ...this.deliveryDeps(task), producer, offsetProducer }
       const { 'transaction.boundary': boundary, 'transaction.boundary.interval.ms': intervalMs } = this.settings
       const wantedMs = intervalMs ?? config['offset.flush.interval.ms']
-      // The cluster aborts transactions that are open for longer than their timeout.
+      // Commit well within the transaction timeout, after which the cluster would abort the transaction.
       const options = { boundary, intervalMs: Math.min(wantedMs, transactionTimeoutMs / 2) }
       const delivery = isExact ? new ExactlyOnceDelivery(deps, options) : new AtLeastOnceDelivery(deps)
       const graceMs = config['task.shutdown.graceful.timeout.ms']
@@ -85,14 +87,17 @@ export class SourceRun<Keys extends ConfigKeys> {
     if (this.failure !== null) throw this.failure.error
   }
 
-  /** Rejects while the registry denies the record that ended the last run, which would otherwise write the uncommitted records before it again. */
+  /**
+   * Rejects if the registry still denies the record that ended the last run. Otherwise every retry would duplicate the
+   * uncommitted records before it.
+   */
   private async checkSchema(lastError: Error): Promise<void> {
     const conversion = new SourceConversion(this.createConversionDeps())
     const denial = await withGracePeriod(() => conversion.recheck(lastError), {
       signal: this.deps.stopController.signal,
       graceMs: 0,
     })
-    // By the same error object, the caller knows that the task did not run.
+    // Rethrow the same error object, which tells the caller that the task did not run.
     if (denial !== null) throw denial.message === lastError.message ? lastError : denial
   }
 
@@ -114,7 +119,7 @@ export class SourceRun<Keys extends ConfigKeys> {
     throw new Error(`exactly.once.support is "required", but ${why}.`)
   }
 
-  /** Null: it writes without transactions. */
+  /** Creates the task's producer. It is transactional unless `transactionTimeoutMs` is null. */
   private producer(options: ProducerOptions, transactionTimeoutMs: number | null): Producer {
     const { connector, task, mayWrite } = this.deps
     const { clients, config } = this.resources
@@ -122,7 +127,7 @@ export class SourceRun<Keys extends ConfigKeys> {
     return clients.producer.producer({
       bufferBytes: BUFFER_BYTES,
       ...options,
-      // Records that are still waiting are older than those of the next task, and must not be written after them.
+      // Stop sending after a failure, so that buffered records are not written after the next task's newer ones.
       mayWrite: () => !this.hasFailed && mayWrite(),
       // A transactional producer stays open after a failure, so that it can abort.
       ...(transactionTimeoutMs !== null && { transactionalId, transactionTimeoutMs, mayWrite }),

@@ -13,7 +13,7 @@ import type { Connections, ConnectorConnection } from '../connections.ts'
 
 /** What all tasks of a worker share. */
 export interface TaskResources {
-  /** Of the worker itself. */
+  /** The worker's own client. */
   readonly client: Client
   readonly connections: Connections
   readonly config: WorkerConfig
@@ -25,11 +25,11 @@ export interface TaskResources {
   readonly budget: MemoryBudget
 }
 
-/** What one run of a task uses: the same, with the clients of its connector. */
+/** The shared resources, plus the connector's own clients, for one run of a task. */
 export type RunResources = TaskResources & Pick<ConnectorConnection, 'clients' | 'registries'>
 
 export interface TaskCounts extends ErrorCounts {
-  /** Records that were written to topics, or stored by the connector. */
+  /** The number of records that a source has written, or a sink has stored. */
   records: number
 }
 
@@ -37,11 +37,11 @@ export interface TaskCounts extends ErrorCounts {
 export interface TaskRunDeps {
   readonly connector: string
   readonly task: number
-  /** As the config topic stores it, with references to secrets. */
+  /** The task's configuration from the config topic, with secret references unresolved. */
   readonly stored: Properties
   readonly log: Logger
   readonly stopController: AbortController
-  /** False when another worker may have the task, for example after a process pause. */
+  /** Returns false if another worker may own the task, for example after a process pause. */
   readonly mayWrite: () => boolean
   readonly counts: TaskCounts
   readonly started: () => void

@@ -22,7 +22,7 @@ const RESTART_MS = { first: 1_000, max: 300_000 }
 const HEALTHY_AFTER_MS = 60_000
 /** After a failure a task must run this long before it is reported as running. */
 const STABLE_AFTER_MS = 3_000
-/** Status texts change often, and each one that is reported costs a record. */
+/** The minimum interval between reports of a task's status text. It changes often, and each report writes a record. */
 const DETAIL_MS = 5_000
 
 type Reporter = Pick<Status, 'worker_id' | 'generation'>
@@ -33,7 +33,7 @@ export interface TaskRunnerDeps {
   readonly log: Logger
   readonly resources: TaskResources
   readonly mayWrite: TaskRunDeps['mayWrite']
-  /** Who reports, and in which generation of the group. */
+  /** Returns the worker ID and group generation to include in status reports. */
   readonly reporter: () => Reporter
   /** Reports the status. Must not throw. */
   readonly report: (status: Status) => Promise<void>
@@ -46,14 +46,14 @@ export class TaskRunner {
   readonly counts: TaskCounts = { records: 0, failed: 0, skipped: 0 }
   /** The gauges of the current run. */
   gauges: ReadonlyMap<string, number> = new Map()
-  /** How often it has failed since the start of the worker. */
+  /** How many times the task has failed since the worker started. */
   failures = 0
   private readonly deps: TaskRunnerDeps
   private stored: Properties | null = null
   private isPaused = false
   /** Stops the current run. */
   private current: AbortController | null = null
-  /** Of the last run, which may still be stopping. */
+  /** Resolves when the last run has fully stopped. */
   private ended: Promise<void> = Promise.resolve()
   private detail: string | undefined
   private trace: string | undefined
@@ -68,7 +68,7 @@ export class TaskRunner {
     return this.state_
   }
 
-  /** Runs the task with this configuration, or leaves it paused. Does nothing when it does so already. */
+  /** Runs the task with this configuration, or keeps it paused. Does nothing if it is already in that state. */
   run(stored: Properties, isPaused: boolean): void {
     const isSame = JSON.stringify(stored) === JSON.stringify(this.stored) && isPaused === this.isPaused
     if (isSame && this.current !== null) return
@@ -89,7 +89,7 @@ export class TaskRunner {
 
   /** Resolves when the task has stopped. */
   async stop(): Promise<void> {
-    // When the task has stopped, the worker may be in a newer generation than the one in which it had the task.
+    // Capture the generation now, because the group may have moved to a newer one by the time the task has stopped.
     const reporter = this.deps.reporter()
     if (this.detailTimer !== null) clearTimeout(this.detailTimer)
     this.detailTimer = null
@@ -113,12 +113,13 @@ export class TaskRunner {
     this.current = stopController
   }
 
-  /** Never rejects. */
+  /** Runs the task, and restarts it after each failure until the signal is aborted. Never rejects. */
   private async keepRunning(stored: Properties, signal: AbortSignal): Promise<void> {
     let last: { readonly error: unknown; readonly atMs: number } | null = null
     for (let failures = 0; !signal.aborted;) {
       const startedMs = Date.now()
-      // The task may no longer need what it was denied, so it runs again after the longest backoff in any case.
+      // Forget the last error after the maximum backoff, because the task may no longer need the permission that it was
+      // denied.
       const lastError: unknown = last !== null && startedMs - last.atMs < RESTART_MS.max ? last.error : null
       const error = await this.runOnce(stored, { signal, isStable: failures === 0, lastError })
       if (signal.aborted) return
@@ -154,7 +155,7 @@ export class TaskRunner {
     }
     const { connector, task, log, resources, usedTopic, requestTaskConfigs, mayWrite } = this.deps
     const report = {
-      // An abandoned task may still report a status.
+      // Ignore status updates from a task that has been stopped or abandoned.
       status: (text: string) => void (stopController.signal.aborted || this.describe(text)),
       gauge: (name: string, value: number) => void gauges.set(name, value),
       requestTaskConfigs,
@@ -199,7 +200,9 @@ export class TaskRunner {
   }
 }
 
-/** Resolves when the signal was aborted and the task has stopped. Rejects with the error that ended it, or with that of the last run if it still applies. */
+/**
+ * Runs a task until its signal is aborted. Rejects if the task fails, or with `lastError` if that error still applies.
+ */
 async function runTask(run: TaskRunDeps, resources: TaskResources, lastError: unknown): Promise<void> {
   const properties = await resources.providers.resolve(run.stored)
   const name = properties['connector.class'] ?? ''
@@ -220,7 +223,10 @@ async function runTask(run: TaskRunDeps, resources: TaskResources, lastError: un
   }
 }
 
-/** A run that is denied one topic would write the uncommitted records of its other topics again, at each retry until the grant. */
+/**
+ * Whether the topic that failed the last run is still denied. Without this check, every retry would duplicate the
+ * uncommitted records of the other topics.
+ */
 async function isStillDenied(error: unknown, resources: RunResources, signal: AbortSignal): Promise<boolean> {
   const denial = findAuthorizationError(error)
   if (!(denial instanceof AuthorizationError)) return false

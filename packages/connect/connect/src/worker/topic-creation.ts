@@ -7,11 +7,11 @@ import { javaRegex } from '../transforms/java-regex.ts'
 interface CreationDeps {
   readonly client: Client
   readonly isOn: boolean
-  /** Called for each topic once. */
+  /** Called once for each topic that the task writes to. */
   readonly used: (topic: string) => void
 }
 
-/** Topics with names that match get these settings. */
+/** A topic creation group: the settings for all topics whose names match. */
 interface Group {
   readonly includes: (topic: string) => boolean
   readonly partitions: number
@@ -35,7 +35,7 @@ export class TopicCreation {
     this.groups = names.map((name) => parseGroup(name, properties))
   }
 
-  /** Undefined when nothing is left to do for the topic. */
+  /** Creates a topic if necessary. Returns undefined if the topic is already prepared. */
   prepare(topic: string): Promise<void> | undefined {
     if (this.ready.has(topic)) return undefined
     this.ready.add(topic)

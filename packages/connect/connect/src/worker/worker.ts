@@ -23,16 +23,19 @@ import { TaskRunner } from './task-runner.ts'
 export interface WorkerOptions {
   readonly config: WorkerConfig
   readonly log: Logger
-  /** Connectors besides the built-in ones and those of packages. */
+  /** Connectors to offer in addition to the built-in and installed ones. */
   readonly connectors?: readonly Connector[]
   /**
-   * Called when the worker cannot continue, for example because its group has workers of Kafka Connect. It has stopped
-   * its tasks. By default, the error is logged.
+   * Called when the worker cannot continue, for example because its group contains Kafka Connect workers. Its tasks
+   * have already stopped. By default, the error is logged.
    */
   readonly failed?: (error: Error) => void
 }
 
-/** What a worker has read from its topics, and what writes to them. A restore of the cluster invalidates all of it. */
+/**
+ * The state that a worker has read from its internal topics, and the writers for them. A cluster restore invalidates
+ * all of it.
+ */
 interface WorkerState {
   readonly producer: Producer
   readonly configs: ConfigStore
@@ -46,7 +49,7 @@ const RELOAD_RETRY_MS = 1_000
 
 /** A worker: it runs its share of the connectors' tasks, and serves Kafka Connect's REST API. */
 export class Worker implements AsyncDisposable {
-  /** For the topics and the group of the worker itself. */
+  /** The client for the worker's own group and internal topics. */
   readonly client: Client
   readonly connections: Connections
   readonly denials: WorkerDenials
@@ -54,7 +57,7 @@ export class Worker implements AsyncDisposable {
   readonly log: Logger
   readonly levels = new LogLevels()
   readonly plugins: Plugins
-  /** They are redacted in errors. */
+  /** The secrets to redact in errors. */
   readonly secrets = SECRETS
   readonly providers: ConfigProviders
   readonly budget: MemoryBudget
@@ -94,17 +97,17 @@ export class Worker implements AsyncDisposable {
     return this.state.offsets
   }
 
-  /** Whether it has begun to join its group, so that it can serve requests. */
+  /** Whether the worker has started to join its group, and can serve requests. */
   get isReady(): boolean {
     return this.assignments_ !== null && !this.state.isOutdated
   }
 
-  /** Whether it has left its group because of an error, and runs no more tasks. */
+  /** Whether the worker has left its group because of an error, and no longer runs tasks. */
   get hasFailed(): boolean {
     return this.hasFailed_
   }
 
-  /** Which tasks this worker has, and who has the others. */
+  /** The assignment of tasks to this worker and the other workers. */
   get assignments(): Assignments {
     return this.assignments_ as Assignments
   }
@@ -144,7 +147,10 @@ export class Worker implements AsyncDisposable {
     return state
   }
 
-  /** Starts again from the topics. With its former offsets, a source would skip the records that the restore has lost. Never rejects. */
+  /**
+   * Reloads all state from the topics after a cluster restore. With its old offsets, a source would skip the records
+   * that the restore lost. Never rejects.
+   */
   private async reload(outdated: WorkerState): Promise<void> {
     if (outdated !== this.state || !this.isReady) return
     outdated.isOutdated = true
@@ -182,7 +188,8 @@ export class Worker implements AsyncDisposable {
       onRebalance: (isLeader, generation) => {
         onRebalance.resolve()
         if (state.isOutdated) return
-        // A restore removes all members of the group, so even a worker without tasks comes here after one.
+        // Check for a cluster restore. A restore always causes a rebalance, so even a worker without tasks detects it
+        // here.
         state.configs.topic.checkHistory().catch(() => undefined)
         this.statuses.setGeneration(generation)
         this.state.planner.lead(isLeader)
@@ -257,7 +264,7 @@ export class Worker implements AsyncDisposable {
     })
   }
 
-  /** The status of a task whose connector was deleted is deleted, too. */
+  /** Writes a task's status, or deletes it if the connector no longer exists. */
   private async putStatus(connector: string, task: number, status: Status): Promise<void> {
     if (this.state.isOutdated) return
     await this.configs.topic.readToEnd()
@@ -283,7 +290,8 @@ export class Worker implements AsyncDisposable {
 
 async function loadState({ configs, statuses, offsets }: WorkerState): Promise<void> {
   await Promise.all([configs, statuses, offsets].map(({ topic }) => topic.start()))
-  // A killed worker may have left a transaction open in the offsets topic. Only callers that need an offset wait for it.
+  // Do not wait for the offsets topic, where a killed worker may have left a transaction open. Callers that need an
+  // offset wait for it themselves.
   await Promise.all([configs.topic.readToEnd(), statuses.load()])
 }
 

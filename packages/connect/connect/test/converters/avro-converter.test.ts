@@ -15,7 +15,7 @@ const registered: string[] = []
 let server: Server
 let url = ''
 
-/** As much of a schema registry as converters need. */
+/** Starts a minimal fake schema registry. */
 beforeAll(async () => {
   server = createServer((request, response) => {
     const id = Number(/^\/schemas\/ids\/(\d+)/.exec(request.url ?? '')?.[1] ?? 0)
@@ -33,7 +33,7 @@ beforeAll(async () => {
 })
 afterAll(() => server.close())
 
-/** Avro has neither a schema for JSON without one, nor exact words for an infinite default. */
+/** The golden values that Avro can represent exactly, which excludes schemaless JSON and infinite defaults. */
 const cases = GOLDEN.values.filter(({ name, with: whole }) => whole !== null && !/no schema|^default|-0/.test(name))
 
 describe('AvroConverter', () => {
@@ -159,7 +159,7 @@ describe('AvroConverter', () => {
     const read = async (value: object): Promise<unknown> => {
       await format.prepareEncode?.(value, { topic: 't', part: 'value' })
       const data = await converter.decode('t', format.encode(value, { topic: 't', part: 'value' }))
-      // Written again, the struct is the same.
+      // The struct survives another round trip.
       const again = await converter.decode('again', (await converter.encode('again', data)) as Uint8Array)
       expect(again.value).toEqual(data.value)
       return data.value

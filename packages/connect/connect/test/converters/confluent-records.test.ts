@@ -5,7 +5,7 @@ import type { Converter } from '../../src/converters/converter.ts'
 import { findConverter } from '../../src/converters/converters.ts'
 import type { Data } from '../../src/record.ts'
 
-/** What Confluent's serializers for Python have written, and what the registry has answered. */
+/** Records written by Confluent's Python serializers, with the registry's responses. */
 const { records, answers } = JSON.parse(
   readFileSync(new URL('../../../../sdk/registry/test/golden/confluent.json', import.meta.url), 'utf8'),
 ) as { readonly records: Readonly<Record<string, string>>; readonly answers: Readonly<Record<string, unknown>> }
@@ -27,7 +27,7 @@ const order = {
   priority: 0,
   extra: '{"a":[1,null,{"b":true}]}',
   balance: -1,
-  // Connectors have no unsigned numbers of 64 bits.
+  // Connect has no unsigned 64-bit type, so the maximum value becomes -1.
   serial: -1,
   ledger: [-5, -(2n ** 63n)],
   weight: 1.5,

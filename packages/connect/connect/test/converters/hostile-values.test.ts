@@ -7,7 +7,7 @@ import type { Schema } from '../../src/schema.ts'
 import { resolveReferences } from '../../src/settings/config-providers.ts'
 import { validConfig } from '../../src/settings/config-values.ts'
 
-/** What took seconds or minutes while the time grew with the square of the length. The timeout of the tests notices that. */
+/** An input length at which a quadratic algorithm takes long enough to hit the test timeout. */
 const LENGTH = 400_000
 const digits = '7'.repeat(LENGTH)
 const header = (text: string) => headerConverter.decode('t', Buffer.from(text))

@@ -28,7 +28,7 @@ describe('JsonConverter', () => {
     expect(converter({ 'schemas.enable': 'false', 'decimal.format': 'NUMERIC' }).encode('t', data)).toBe(numeric)
   })
 
-  // Kafka Connect reads this text as the number 0.
+  // Exclude one case in which Kafka Connect reads the string "5" as the number 0.
   const parsed = GOLDEN.parsed.filter(({ text }) => !text.includes('"payload":"5"'))
 
   it.each(parsed)(
@@ -64,7 +64,10 @@ describe('JsonConverter', () => {
   })
 })
 
-/** Kafka Connect cuts the last one off after the 1. The others have elements without a common type: it gives them an incomplete schema, Millrace none. */
+/**
+ * Headers that Millrace parses differently. Kafka Connect truncates `1,2` to 1. The others have no common element type,
+ * so Kafka Connect gives them an incomplete schema, and Millrace gives them none.
+ */
 const DIFFERENT = new Set(['[1,"a"]', '[]', '{}', '{"a":1,"b":"x"}', '1,2'])
 
 describe('SimpleHeaderConverter', () => {

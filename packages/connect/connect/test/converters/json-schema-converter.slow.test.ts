@@ -25,7 +25,7 @@ async function schemaOf(subject: string): Promise<unknown> {
 }
 
 const json = new JsonConverter(validConfig(JSON_CONFIG, {}))
-/** A null has no bytes, so that compaction takes it for a deletion. */
+/** Excludes schemaless values, and nulls, which are written as tombstones. */
 const cases = GOLDEN.values.filter(
   ({ name, with: whole }) => !/no schema/.test(name) && !/^$|"payload":null\}$/.test(whole ?? ''),
 )
@@ -209,7 +209,7 @@ it('reads what other programs describe', async () => {
     ref: { type: 'struct', name: 'io.confluent.connect.json.OneOf', optional: true },
     status: { type: 'string', parameters: { 'io.confluent.connect.json.Enum.PAID': 'PAID' } },
   })
-  // A struct of a union can be written again.
+  // A union that was read as a struct can be written again.
   const again = (await converter().encode('again', first as Data)) as Buffer
   expect((await converter().decode('again', again)).value).toEqual(first?.value)
 })

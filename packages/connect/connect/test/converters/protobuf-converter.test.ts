@@ -169,7 +169,7 @@ it('keeps the numbers of fields when columns come and go', async () => {
   expect(await numbers()).toEqual(['reserved 2', 'id = 1', 'email = 4', 'age = 3'])
   const third = await write({ city: STRING, id: INT, email: STRING }, { city: 'Bonn', id: 3, email: 'y' })
   expect(await numbers()).toEqual(['reserved 2, 3', 'city = 5', 'id = 1', 'email = 4'])
-  // Records with an old schema, and a worker that was restarted, add no versions.
+  // Neither a record with an old schema nor a restarted worker registers a new version.
   await converter().encode('evolving', {
     schema: struct('Row', { id: INT, name: STRING, age: INT }),
     value: { id: 1, name: '', age: 1 },

@@ -1,4 +1,4 @@
-// Prints the cases of transformations and predicates for Golden.java.
+// Prints the transformation and predicate test cases that Golden.java takes as input.
 
 type Json = unknown
 
@@ -152,7 +152,7 @@ add('predicates.RecordIsTombstone', {}, struct, tombstone, text(null))
 add('predicates.HasHeaderKey', { name: 'a' }, struct)
 add('predicates.HasHeaderKey', { name: 'x' }, struct)
 
-// Transformations of Debezium.
+// Debezium's transformations.
 const row = (more: object = {}) => ({
   type: 'struct',
   name: 'shop.public.orders.Value',

@@ -1,5 +1,8 @@
-// Prints what a worker of Kafka Connect answers, and what it writes into its topics: node worker.ts BOOTSTRAP URL FOLDER > worker.json
-// The worker is `connect-distributed` with the FileStream connectors, the topics connect-configs, connect-offsets and connect-status, and JsonConverter.
+// Records a Kafka Connect worker's REST responses and internal topic records.
+// Usage: node worker.ts BOOTSTRAP URL FOLDER > worker.json
+//
+// The worker must be `connect-distributed` with the FileStream connectors, JsonConverter, and the topics
+// connect-configs, connect-offsets and connect-status.
 import { writeFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { createClient } from '@millrace/client'
@@ -18,7 +21,7 @@ async function call(method: string, path: string, body?: unknown): Promise<numbe
   return answer.status
 }
 
-/** Repeats a call until the answer no longer changes. Only the last answer is kept. */
+/** Repeats a request until its response is stable, and records only the last response. */
 async function settled(path: string): Promise<void> {
   for (let last = '', same = 0; same < 3; await sleep(700)) {
     await call('GET', path)
@@ -193,7 +196,7 @@ for (const topic of ['connect-configs', 'connect-offsets', 'connect-status', 'li
       ...(headers.length > 0 && { headers: headers.map((one) => [one.key, String(one.value)]) }),
     })
 }
-/** Texts for people, which are other ones in Millrace. */
+/** Whether a field holds human-readable text, which differs in Millrace. */
 const isLong = (key: string): boolean => key === 'documentation' || key === 'recommended_values'
 const json = JSON.stringify({ answers, topics }, (key, value: unknown) => (isLong(key) ? undefined : value), 1)
 process.stdout.write(`${json.replaceAll(directory, '/folder')}\n`)

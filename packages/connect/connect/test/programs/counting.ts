@@ -1,10 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { SourceConnector, SourceContext } from '../../src/connector.ts'
 
-// It stalls in a timer: afterwards the process reads answers and sends records before its next timers tell it how late it is.
+// Pause inside a timer callback. On resuming, the process then handles responses and sends records before any timer
+// reveals the pause.
 process.on('SIGUSR2', () => setTimeout(() => process.kill(process.pid, 'SIGSTOP'), 1))
 
-/** Counts for ever, and resumes after its last offset. The key is the id of its process. */
+/** A source that counts up forever, and resumes after its last offset. The record key is its process ID. */
 export const counting: SourceConnector = {
   kind: 'source',
   name: 'counting',

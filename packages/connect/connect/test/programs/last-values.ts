@@ -4,7 +4,10 @@ import type { SinkOffset, SinkRecord } from '../../src/record.ts'
 
 const config = { url: { type: 'STRING', doc: 'Gets the last value of each key.' } } as const
 
-/** Sends values to a server, which keeps the last one of each key: when it has three records, or loses its partitions. */
+/**
+ * A sink that sends values to a server, which keeps the last value of each key. It sends after every three records, and
+ * when it loses its partitions.
+ */
 export const lastValues: SinkConnector<typeof config> = {
   kind: 'sink',
   name: 'last-values',

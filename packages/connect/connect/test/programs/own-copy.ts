@@ -1,4 +1,4 @@
-// Connectors that use the values of their own copy of @millrace/connect, in a worker that has another one.
+// Connectors that import a different copy of @millrace/connect than the worker does.
 import { appendFileSync } from 'node:fs'
 import {
   DECIMAL,
@@ -13,7 +13,10 @@ import {
 
 const PRICE: Schema = { type: 'bytes', name: DECIMAL, version: 1, parameters: { scale: '2' } }
 
-/** Writes a price and a tombstone, after an error that the worker must retry: a new task would fail again. */
+/**
+ * A source that throws once, then writes a price and a tombstone. The worker must retry in place, because a new task
+ * would fail again.
+ */
 export const prices: SourceConnector = {
   kind: 'source',
   name: 'prices',

@@ -1,4 +1,5 @@
-// A worker in a process of its own, which tests can kill: node worker.ts PROPERTIES, as JSON. Prints its address when it is ready.
+// Runs a worker in a separate process that tests can kill, and prints its address when it is ready.
+// Usage: node worker.ts PROPERTIES_AS_JSON
 import { readWorkerConfig } from '../../src/settings/worker-config.ts'
 import { startWorker } from '../../src/worker/worker.ts'
 import { quickenHeartbeats } from '../heartbeats.ts'

@@ -16,7 +16,7 @@ beforeAll(async () => {
 })
 afterAll(() => registry.close())
 
-/** Returns the number of pairs that did not reject the values. */
+/** Passes the values through every pair of converters, and returns how many pairs accepted them. */
 async function throughPairs(values: readonly Data[]): Promise<number> {
   let pairs = 0
   for (const first of CONVERTERS) {

@@ -1,4 +1,5 @@
-// The converters that carry schemas, with the mappings and rejections of docs/reference/connect/converters.md.
+// Round-trip helpers for the converters with schemas. They expect the mappings and rejections in
+// docs/reference/connect/converters.md.
 import { expect } from 'vitest'
 import type { Converter } from '../../src/converters/converter.ts'
 import { converterOf } from '../../src/converters/converters.ts'
@@ -8,7 +9,7 @@ import { comparable, NOT_NULL } from './random-data.ts'
 
 export const CONVERTERS = ['JsonConverter', 'AvroConverter', 'ProtobufConverter', 'JsonSchemaConverter']
 
-/** With the settings that preserve nulls. */
+/** Creates a converter that is configured to preserve nulls. */
 export function createConverter(
   name: string,
   registryUrl: string,
@@ -29,7 +30,10 @@ export const ZERO_FOR_NULL = { 'value.converter.zero.for.null.elements': 'true' 
 
 let topics = 0
 
-/** Writes values of one schema, reads them with another instance, and checks them. Returns what was read: nothing after a documented rejection. */
+/**
+ * Writes values that share a schema, reads them with a second converter instance, and checks them. Returns the values
+ * read, or none after a documented rejection.
+ */
 export async function roundTrip(name: string, values: readonly Data[], registryUrl: string): Promise<readonly Data[]> {
   const [writer, reader] = [createConverter(name, registryUrl, ZERO_FOR_NULL), createConverter(name, registryUrl)]
   const topic = `topic-${topics++}`
@@ -51,7 +55,7 @@ export async function roundTrip(name: string, values: readonly Data[], registryU
   return all
 }
 
-/** In Protobuf, a list and a map are never null, and neither is an element of a list. */
+/** Returns the value expected after a Protobuf round trip, in which lists, maps and list elements are never null. */
 function inProtobuf({ type, values, fields }: Schema, value: unknown): unknown {
   const item = (one: unknown): unknown => inProtobuf(values as Schema, one)
   if (type === 'array') return ((value ?? []) as unknown[]).map((one) => (one === null ? NOT_NULL : item(one)))

@@ -1,4 +1,4 @@
-// Seeded schemas and values, drawn mostly from the edges of their types.
+// Seeded random schemas and values, biased toward edge cases.
 import { expect, inject } from 'vitest'
 import type { Data } from '../../src/record.ts'
 import { DATE, DECIMAL, type Schema, TIME, TIMESTAMP } from '../../src/schema.ts'
@@ -65,7 +65,7 @@ const PRIMITIVES: readonly (readonly [Schema, readonly unknown[]])[] = [
   [decimal(-2), ['100', '-12300']],
 ]
 
-/** A schema with a function that draws its values. */
+/** A schema, with a generator of random values for it. */
 export interface Drawn {
   readonly schema: Schema
   readonly value: () => unknown
@@ -134,7 +134,7 @@ export function sample({ schema, value }: Drawn): Data {
   return { schema, value: value() }
 }
 
-/** The names that Avro and Protobuf have for fields. */
+/** Maps the sanitized field names of Avro and Protobuf back to the originals. */
 const SCRUBBED: Readonly<Record<string, string>> = {
   gr_C3_B6_C3_9Fe: 'größe',
   key_id: 'key.id',
@@ -143,10 +143,10 @@ const SCRUBBED: Readonly<Record<string, string>> = {
   b_Item: 'b.Item',
 }
 
-/** Stands for any value but null in what is expected. */
+/** Matches any non-null value in an expectation. */
 export const NOT_NULL: unknown = expect.anything()
 
-/** A form of a value that is equal only for equal values of the same logical types. */
+/** Normalizes a value for comparison, so that both the values and their logical types must match. */
 export function comparable({ schema, value }: Data): unknown {
   if (value === null || value === NOT_NULL || schema === null) return value
   const part = (own: Schema | undefined, one: unknown): unknown => comparable({ schema: own ?? null, value: one })

@@ -1,4 +1,5 @@
-// Connect schemas cannot be recursive, so these records come from other producers. Each recursive part must arrive whole, as a string of JSON.
+// Tests recursive records from other producers. Connect schemas cannot be recursive, so each recursive part must arrive
+// intact as a JSON string.
 import { schemaRegistry } from '@millrace/registry'
 import type { Registry } from '@millrace/registry-server'
 import avsc from 'avsc'
@@ -22,7 +23,7 @@ interface Link {
   readonly to: number
 }
 
-/** The links of each type. The first type is the root, and each also has the field `leaf`. */
+/** The links of each type in a recursive schema. The first type is the root, and every type also has a `leaf` field. */
 type Graph = readonly (readonly Link[])[]
 
 function randomGraph(random: RandomData): Graph {
@@ -90,7 +91,7 @@ function json(graph: Graph, tree: object) {
   return { schema, body: Buffer.from(JSON.stringify(tree)) }
 }
 
-/** Each leaf with its path, also from inside strings of JSON. */
+/** Lists every leaf with its path, including leaves inside JSON strings. */
 function leafPaths(value: unknown, path = ''): string[] {
   if (path.endsWith('leaf')) return [`${path}=${String(value)}`]
   if (typeof value === 'string') return leafPaths(JSON.parse(value), path)

@@ -10,9 +10,9 @@ import { comparable, NOT_NULL, RandomData, sample, seeds } from './random-data.t
 interface Case {
   readonly settings?: Readonly<Record<string, string>>
   readonly input?: (row: Data) => Data
-  /** The value afterwards. Default: the same. */
+  /** The expected value after the transformation. By default, it is unchanged. */
   readonly value?: (row: Fields, schema: Schema) => unknown
-  /** Default: it stays one. */
+  /** What happens to a tombstone. By default, it passes through. */
   readonly tombstone?: 'dropped' | 'rejected' | 'value'
 }
 
@@ -97,7 +97,7 @@ function randomRecord(seed: number): ConnectRecord {
   return { topic: 'orders', timestamp: 0, key: sample(random.primitive()), value, headers }
 }
 
-/** Throws or loses a part if the value does not fit its schema. */
+/** Round-trips a value through JSON, which throws or loses data if the value does not fit its schema. */
 function throughJson({ schema, value }: Data): Data {
   const options = { numericDecimals: true, nullIsDefault: false }
   return { schema, value: decodeValue(schema, parseExactly(encodeValue(schema, value, options)), options) }

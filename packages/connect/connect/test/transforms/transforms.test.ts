@@ -32,7 +32,7 @@ function recordOf({ topic = 't', key, value, headers = [], sink }: GoldenRecord)
   }
 }
 
-/** Runs a case as the only transformation, or as the predicate of one that leaves the record out. */
+/** Runs a case as a single transformation. A predicate is attached to a transformation that drops the record. */
 function run({ type, config, record }: TransformCase): GoldenRecord | null {
   const kind = type.includes('.predicates.') ? 'predicates' : 'transforms'
   const own = Object.entries(config).map(([key, value]) => [`${kind}.x.${key}`, value])
@@ -64,11 +64,11 @@ const named = GOLDEN.transforms.map((one, at) => ({
   title: `${one.type.split('.').at(-1)} ${JSON.stringify(one.config)} (${at})`,
 }))
 
-/** Kafka Connect 4.3 fails here, because it looks for the defaults of fields in a schema that has none. */
+/** Whether a case hits a bug in Kafka Connect 4.3, which looks up field defaults in a schema without fields. */
 const isFault = ({ type, error }: TransformCase): boolean =>
   type.includes('SetSchemaMetadata') && error === 'Cannot list fields on non-struct type'
 
-/** What became of a record: whether it failed, what a predicate said, or the changed record. */
+/** Returns a case's outcome: a failure, the predicate's result, or the transformed record. */
 function outcome(one: TransformCase): object {
   try {
     const result = run(one)

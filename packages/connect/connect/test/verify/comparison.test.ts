@@ -7,7 +7,7 @@ import { Model } from './model.ts'
 const FIRST_SEED = Number(process.env['MILLRACE_SEED'] ?? 1)
 const SEEDS = Array.from({ length: 60 * inject('depth') }, (_, at) => FIRST_SEED + at)
 
-/** So small that buckets are written and divided. Text comes back in pieces that end anywhere. */
+/** Spill options so small that buckets are written out and split. Reads return the text in arbitrary pieces. */
 function tinySpill(): SpillOptions & { readonly open: Set<object> } {
   const open = new Set<object>()
   const scratch = () => {

@@ -18,18 +18,21 @@ function apply(rows: Map<string, RowImage>, change: RowChange): void {
   }
 }
 
-/** An application, a table, a topic and a connector between them. Application and connector take random steps whenever the comparison looks away. */
+/**
+ * A model of an application, a table, a topic and a connector. The application and the connector take random steps
+ * between the comparison's reads.
+ */
 export class Model implements Sides {
   readonly copy: 'topic' | 'table'
   standsStill = false
   private readonly draw: (below: number) => number
   private readonly truncates: boolean
-  /** All changes of the application, and the rows that they make. */
+  /** The application's changes, and the resulting rows. */
   private readonly log: RowChange[] = []
   private readonly truth = new Map<string, RowImage>()
   private readonly table = new Map<string, RowImage>()
   private readonly topic: TopicChange[] = []
-  /** How many changes of the log each side has. */
+  /** How many of the logged changes each side has applied. */
   private readonly has = { table: 0, topic: 0 }
   private readRecords = 0
 
@@ -123,7 +126,7 @@ export class Model implements Sides {
     }
   }
 
-  /** Several records have the same timestamp. */
+  /** Appends a change to the topic. Several records deliberately share each timestamp. */
   private append(change: RowChange): void {
     const stream = change.kind === 'truncate' ? this.draw(PARTITIONS) : Number(change.key.slice(1)) % PARTITIONS
     const offset = this.topic.length
