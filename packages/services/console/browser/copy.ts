@@ -12,7 +12,10 @@ export function copy(text: string): void {
   if (focused instanceof HTMLElement) focused.focus()
 }
 
-/** What the button at this element copies; null if there is none. An empty URL means that of the page. */
+/**
+ * Returns the text that the enclosing copy button copies, or null if there is no such button. An empty URL stands for
+ * the current page.
+ */
 export function copiedAt(target: Element): string | null {
   const { copy: text, copyAddress: address } =
     target.closest<HTMLElement>('[data-copy], [data-copy-address]')?.dataset ?? {}

@@ -54,7 +54,7 @@ function addressOf(form: HTMLFormElement, submitter: HTMLElement | null): string
 
 /** Loads more rows when the end of the list is near. */
 function watchEnd(): void {
-  // The link stays the same element when the page is refreshed.
+  // Replace the observer, because a refresh keeps the same link element.
   nearEnd?.disconnect()
   const more = document.querySelector<HTMLAnchorElement>('main a[data-more]')
   if (more === null) return

@@ -18,7 +18,7 @@ async function refresh(): Promise<void> {
   refreshAgain(performance.now() - begunMs)
 }
 
-/** The preview of a change must stay as the user saw it. */
+/** Whether the user is working on a change, whose preview must not be altered by a refresh. */
 function isBusy(): boolean {
   const change = 'main form:focus-within[method=post]:not([data-changes-nothing])'
   return document.querySelector(`${change}, main :popover-open`) !== null

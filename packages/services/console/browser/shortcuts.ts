@@ -36,7 +36,7 @@ const SHORTCUTS: Readonly<Record<string, () => void>> = {
   y: () => copy(location.href),
 }
 
-/** Selects the next or the previous row. Where a row opens beside the list, it does so at once. */
+/** Selects the next or previous row. In lists with a side pane, it also opens the row. */
 function moveTo(step: 1 | -1): void {
   const rows = [...document.querySelectorAll<HTMLElement>(ROWS)]
   const at = rows.findIndex((row) => row.contains(document.activeElement) || row.classList.contains('on'))

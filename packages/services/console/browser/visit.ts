@@ -1,11 +1,11 @@
 import { Idiomorph } from 'idiomorph'
 
-/** A connection can fail silently, and the page would never refresh again. */
+/** Without a timeout, a connection that fails silently would stop all further refreshes. */
 const TIMEOUT_MS = 60_000
 
 /** Aborts requests that have been superseded. */
 let asking = new AbortController()
-/** The URL that the user requested, until it is shown. */
+/** The signal of the user's pending navigation, or null once that page is shown. */
 let awaited: AbortSignal | null = null
 
 /**
@@ -24,9 +24,9 @@ export async function visit(address: string, how: 'push' | 'open' | 'replace' | 
     const answer = await fetch(address, { headers: { accept: 'text/html' }, signal: limit })
     const page = new DOMParser().parseFromString(await answer.text(), 'text/html')
     if (signal.aborted) return false
-    // Such as the login, which has another frame.
+    // A page without the menu, such as the login page, needs a full page load.
     if (page.querySelector('#nav') === null) {
-      // A proxy responds while the console restarts.
+      // Stay on this page if a refresh gets an error page, as from a proxy while the console restarts.
       if (how === 'refresh' && !answer.ok) throw new Error(`status ${answer.status}`)
       location.assign(answer.url)
       return true
@@ -55,18 +55,18 @@ function show(page: Document, how: Parameters<typeof visit>[1]): void {
   }
   if (how === 'push') {
     scrollTo(0, 0)
-    // Browsers only do it when they load a page.
+    // Browsers apply `autofocus` only on a full page load.
     document.querySelector<HTMLElement>('main [autofocus]')?.focus()
   }
   document.dispatchEvent(new Event('shown'))
 }
 
-/** What a user has opened stays open. */
+/** An attribute filter that keeps `<details>` elements open when the page is updated. */
 function keepsOpen(name: string, node: Element): boolean {
   return !(name === 'open' && node instanceof HTMLDetailsElement)
 }
 
-/** User input also survives an automatic refresh. */
+/** An attribute filter that preserves user input during an automatic refresh. */
 function isUntouched(name: string, node: Element): boolean {
   if (name === 'value' && (node instanceof HTMLInputElement || node instanceof HTMLTextAreaElement))
     return node.value === node.defaultValue
@@ -75,7 +75,7 @@ function isUntouched(name: string, node: Element): boolean {
   return keepsOpen(name, node)
 }
 
-/** The old data stay. Their age is shown, and turns amber. */
+/** Marks the page as stale after a failed refresh. The old data stays, and its age turns amber. */
 function markOld(error: unknown): void {
   const age = document.querySelector('.top > :last-child')
   age?.classList.add('warn')

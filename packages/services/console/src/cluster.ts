@@ -4,7 +4,7 @@ import type { SchemaRegistry } from '@millrace/registry'
 
 /** How the console reaches a cluster, and who may use it. */
 export interface ConsoleCluster {
-  /** Sees the whole cluster: it reads the snapshot from which all pages are made. The console closes it. */
+  /** The client that reads the snapshot behind all pages, so it must see the whole cluster. The console closes it. */
   readonly client: Client
   /** The HTTP endpoints of Millrace's nodes; null for clusters that have none. */
   readonly nodes: NodeEndpoints | null
@@ -13,12 +13,15 @@ export interface ConsoleCluster {
   /** `super.users` and `allow.everyone.if.no.acl.found`, which Apache Kafka hides. They are needed only if the registry does not authorize users itself. */
   readonly authorizerProperties?: ReadonlyMap<string, string>
   readonly authenticator: ConsoleAuth
-  /** What pages call the cluster. Default: its id. */
+  /** The cluster's display name. Default: its ID. */
   readonly name?: string
 }
 
 export type ConsoleAuth =
-  /** Everybody who reaches the console sees what `client` sees. `mayChange` is for consoles that only this machine reaches. */
+  /**
+   * There is no login: everyone sees what `client` sees. Set `mayChange` only if the console is reachable from this
+   * machine alone.
+   */
   | { readonly kind: 'open'; readonly mayChange: boolean }
   /** Users log in with their cluster credentials, and have their cluster permissions. */
   | { readonly kind: 'login'; logIn(login: ConsoleLogin): Promise<LoginResult> }

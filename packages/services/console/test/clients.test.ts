@@ -5,7 +5,7 @@ import { cachedTraffic, startCounting, type Traffic, TrafficMeter, readTraffic }
 import { requestFor, textOf } from './pages.ts'
 import { snapshot } from './snapshot.ts'
 
-/** What a node reports about `web-tracker` and about those that it counts together. */
+/** Builds a node's metrics for the client `web-tracker` and for the aggregate of other clients. */
 function metrics({ written = 0, requests = 0, seconds = 0, throttled = 0 }): string {
   return `
 # HELP millrace_traffic_client_bytes_in_total Bytes.

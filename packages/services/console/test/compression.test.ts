@@ -12,7 +12,7 @@ let started: Console
 beforeAll(async () => {
   const topics = Array.from({ length: 50 }, (_, at) => topic(`orders-${at}`))
   started = await startConsole({
-    // These pages ask no cluster.
+    // These pages never call the cluster, so a stub is enough.
     cluster: {
       client: { close: async () => undefined } as unknown as Client,
       nodes: null,

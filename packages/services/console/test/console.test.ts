@@ -20,12 +20,12 @@ async function consoleWith(authenticator: ConsoleAuth, topics = [topic('orders')
   return started
 }
 
-/** What is checked here asks no cluster. */
+/** Returns a client without a cluster, for tests that never use it. */
 function clientOfNothing(): Client {
   return createClient({ bootstrap: ['127.0.0.1:1'], retryTimeoutMs: 1 })
 }
 
-/** A user of the cluster who sees the topics with these names. */
+/** Returns a fake client whose user sees only these topics. */
 function clientThatSees(...names: readonly string[]): Client {
   const admin = {
     listTopics: async () => names.map((name) => ({ name })),

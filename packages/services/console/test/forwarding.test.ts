@@ -3,7 +3,10 @@ import fastify from 'fastify'
 import { expect, onTestFinished, test } from 'vitest'
 import { addForwarding } from '../src/server/forwarding.ts'
 
-/** Starts a node for each flag, which says whether it has a login. Requests go to node 0, and a page shows the node that made it. */
+/**
+ * Starts one console per flag, with or without a login. Requests go to node 0, and each page names the node that
+ * rendered it.
+ */
 async function start(...logins: readonly boolean[]): Promise<(cookie: string) => Promise<Response>> {
   const urls: URL[] = []
   const connectTo = async (id: number) => (id < urls.length ? connect(Number(urls[id]?.port), '127.0.0.1') : null)

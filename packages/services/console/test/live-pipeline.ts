@@ -10,7 +10,7 @@ const ignore = (): void => undefined
 const SILENT: Logger = { debug: ignore, info: ignore, warn: ignore, error: ignore, child: () => SILENT }
 
 export interface LivePipeline extends AsyncDisposable {
-  /** Where the sink `reports` wants to write. It fails until this directory exists. */
+  /** The output directory of the sink `reports`, which fails until the directory exists. */
   readonly missing: string
 }
 

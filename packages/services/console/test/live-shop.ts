@@ -13,7 +13,10 @@ export interface LiveShop extends AsyncDisposable {
   stopBilling(): Promise<void>
 }
 
-/** A running cluster with the topics of the drawn pages. `billing` has two members, which have read all but the last 20 records of each partition. */
+/**
+ * Starts a cluster with the topics of the sample shop. The group `billing` has two members, and lags by 20 records in
+ * each partition.
+ */
 export async function startLiveShop({ partitions = 12, records = 100 } = {}): Promise<LiveShop> {
   const nowMs = Date.now()
   const cluster = await createTestCluster({
@@ -25,7 +28,7 @@ export async function startLiveShop({ partitions = 12, records = 100 } = {}): Pr
           partition: at % partitions,
           key: `order-${at}`,
           value: { order: at, total: 49.9, currency: 'EUR' },
-          // One a minute in each partition, the last one now.
+          // Each partition has one record per minute, ending now.
           timestamp: nowMs - (records - 1 - Math.floor(at / partitions)) * MINUTE_MS,
         })),
       },

@@ -73,7 +73,7 @@ const ADDRESSES = [
   '/pipeline/..%2F..%2Fx',
 ]
 
-/** Forms that nobody has filled in so. */
+/** Malformed forms, which the console's own pages would never submit. */
 const FORMS = [
   ['/topics/orders/partitions', { from: '3', to: '1e99' }],
   ['/topics/orders/partitions', { from: '3' }],

@@ -9,7 +9,7 @@ import { NO_HISTORY, NOW_MS } from './snapshot.ts'
 
 const NEVER: ClientTimer = { cancel: () => undefined, unref: () => NEVER }
 
-/** Here a client can be created, but nothing can be reached. */
+/** A `ClientWorld` without a network, in which a client can be created but never connects. */
 const OFFLINE: ClientWorld = {
   now: () => 0,
   wallMs: () => NOW_MS,
@@ -25,7 +25,10 @@ const OFFLINE: ClientWorld = {
   },
 }
 
-/** A request of a person who sees everything. Its client has no cluster: it is for pages that only need the snapshot. */
+/**
+ * Builds a request from a user who sees everything. Its client is offline, so it suits only pages that use the
+ * snapshot.
+ */
 export function requestFor(snapshot: ClusterSnapshot, change: Partial<PageRequest> = {}): PageRequest {
   const client = createClientIn(OFFLINE, { bootstrap: ['nowhere:1'] })
   return {
@@ -50,7 +53,7 @@ export function show(page: Page, snapshot: ClusterSnapshot, query: PageRequest['
   return page.show(requestFor(snapshot, { query }))
 }
 
-/** What a person reads: the text between the tags, with single spaces. */
+/** Returns the visible text of a page, without tags and with whitespace collapsed. */
 export function textOf({ main }: Pick<PageView, 'main'>): string {
   return main.text
     .replaceAll(/<[^>]*>/g, ' ')

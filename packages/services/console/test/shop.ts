@@ -24,7 +24,7 @@ const STANDS = finding({
 })
 const SINGLE = finding({ subject: { type: 'topic', name: 'promo-codes' } })
 
-/** The shop of the drawn pages. `sellers` is the number of its small topics. */
+/** Returns a snapshot of the sample shop, with `sellers` additional small topics. */
 export function shop(sellers = 9_003): ClusterSnapshot {
   return snapshot({
     brokers: [

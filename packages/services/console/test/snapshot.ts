@@ -112,7 +112,7 @@ function riskIn(findings: readonly Finding[] = [], { name }: GroupState): Findin
   return findings.find(({ subject }) => subject?.type === 'group' && subject.name === name) ?? null
 }
 
-/** An hour in which a value rises from `from` to `to`. */
+/** Returns a one-hour series that rises linearly from `from` to `to`. */
 export function series(from: number, to: number): Series {
   const values = Array.from({ length: 60 }, (_, at) => from + ((to - from) * at) / 59)
   return { startMs: NOW_MS - 3_600_000, stepMs: 60_000, values }

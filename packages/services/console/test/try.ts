@@ -1,5 +1,5 @@
-// Opens the console with the shop of the drawn pages, to look at them: `node packages/services/console/test/try.ts`. With `--shot /topics out.png [--width 390] [--dark]`
-// it saves a picture and ends.
+// Opens the console with the sample shop: `node packages/services/console/test/try.ts`.
+// With `--shot /topics out.png [--width 390] [--dark]`, it saves a screenshot and exits.
 import { parseArgs } from 'node:util'
 import { MemoryLogger } from '@millrace/runtime'
 import { createClient } from '@millrace/client'
@@ -20,7 +20,7 @@ const { values, positionals } = parseArgs({
   },
 })
 const log = new MemoryLogger()
-// Lists come from the snapshot of the drawn shop. What a page reads by itself comes from a running cluster.
+// Lists come from the sample shop's snapshot. Data that pages read directly comes from a running cluster.
 const live = await startLiveShop()
 const drawn = withPipeline(shop())
 const dead = topic('orders.dead', { partitions: [partition(0, { endOffset: 212 })] })

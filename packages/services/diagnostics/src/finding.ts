@@ -35,12 +35,12 @@ export type FindingKind = (typeof FINDING_KINDS)[number]
 /** What a finding is about, so that a page can link to it. */
 export interface Subject {
   readonly type: 'topic' | 'group' | 'broker' | 'connector' | 'user'
-  /** The id of a broker as text. */
+  /** The resource name. For a broker, it is the ID as a string. */
   readonly name: string
-  /** Of the partition, if `type` is not `topic`. */
+  /** The topic of the affected partition, if `type` is not `topic`. */
   readonly topic?: string
   readonly partition?: number
-  /** The record, if the finding is about one. */
+  /** The offset of the affected record, if there is one. */
   readonly offset?: number
 }
 
@@ -49,17 +49,17 @@ export interface Finding {
   readonly kind: FindingKind
   /** `problem`: something does not work now. `warning`: it works, but needs attention. */
   readonly severity: 'warning' | 'problem'
-  /** A whole sentence, or several. */
+  /** The description, in one or more full sentences. */
   readonly message: string
   /** A few words for a row that names the subject already, such as `one replica: lost with broker 2`. */
   readonly brief: string
-  /** What to do; null if only waiting helps. */
+  /** The suggested fix, or null if the operator can only wait. */
   readonly fix: string | null
-  /** Null if it is about several things, or about the whole cluster. */
+  /** The affected resource, or null if the finding concerns several resources or the whole cluster. */
   readonly subject: Subject | null
-  /** When it began, in epoch milliseconds; null if unknown. */
+  /** When the condition began, in epoch milliseconds, or null if unknown. */
   readonly sinceMs: number | null
-  /** When it will happen, in epoch milliseconds; null if it already has. */
+  /** When a predicted problem will occur, in epoch milliseconds, or null if it already has. */
   readonly dueMs: number | null
 }
 

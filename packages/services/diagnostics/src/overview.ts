@@ -4,17 +4,17 @@ import type { ClusterSnapshot } from './snapshot.ts'
 
 /** The headline of the overview. */
 export interface Overview {
-  /** The worst finding with its cause, or that the cluster is healthy. */
+  /** A sentence that states the worst finding and its cause, or says that the cluster is healthy. */
   readonly sentence: string
-  /** What to do; null if nothing, or if only waiting helps. */
+  /** The suggested fix, or null if there is nothing to do but wait. */
   readonly fix: string | null
   /** The finding behind the sentence; null if the cluster is healthy. */
   readonly finding: Finding | null
-  /** The worst first. */
+  /** The remaining findings, worst first. */
   readonly others: readonly Finding[]
 }
 
-/** With one of these findings, some topics are unavailable. */
+/** The kinds of findings that make some topics unavailable. */
 const STOPS_TOPICS: ReadonlySet<Finding['kind']> = new Set([
   'no-leader',
   'writes-refused',
@@ -31,7 +31,7 @@ export function buildOverview({ findings, brokers, topics, groups }: ClusterSnap
   return { sentence: `Healthy: ${counts.join(', ')}.`, fix: null, finding: null, others }
 }
 
-/** A warning is prefixed with what still works. */
+/** Returns a finding's headline. For a warning, it first says what still works. */
 function headline({ kind, severity, message }: Finding): string {
   if (severity === 'problem' || kind === 'acl-missing' || STOPS_TOPICS.has(kind)) return message
   return `All topics are available, but ${message.replace(/^(The|Writes(?= to broker)|Topic|Group|Members|Broker|Connector) /, (word) => word.toLowerCase())}`

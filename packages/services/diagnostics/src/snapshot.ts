@@ -2,26 +2,29 @@ import type { BackupStatus, RemoteLog } from '@millrace/client'
 import type { WaitingRetries } from '@millrace/client/internal'
 import type { Finding } from './finding.ts'
 
-/** What a cluster looked like at one time. Everything in it is prepared, so that pages only select and sort. */
+/** The state of a cluster at one point in time. Everything is precomputed, so pages only filter and sort. */
 export interface ClusterSnapshot {
-  /** Epoch milliseconds. */
+  /** When the snapshot was taken, in epoch milliseconds. */
   readonly takenMs: number
   readonly clusterId: string
   /** The value of `cluster.name`, if it is set and the brokers show it. */
   readonly clusterName?: string | undefined
   /** The active controller; null if there is none, or the cluster does not report it. */
   readonly controller: number | null
-  /** By id, including registered brokers that are down. */
+  /** All registered brokers in ID order, including those that are down. */
   readonly brokers: readonly BrokerState[]
-  /** By name, sorted. */
+  /** The topics, keyed and sorted by name. */
   readonly topics: ReadonlyMap<string, TopicState>
   /** The defaults of topic settings, such as `retention.ms`. Empty until they are known. */
   readonly topicDefaults: ReadonlyMap<string, string>
-  /** By name, sorted. */
+  /** The groups, keyed and sorted by name. */
   readonly groups: ReadonlyMap<string, GroupState>
-  /** The worst first. What concerns many topics or groups is one finding without a subject; `risk` of each topic and group has its own. */
+  /**
+   * The findings, worst first. A problem that affects many topics or groups is merged into one finding without a
+   * subject. Their individual findings are in `risk`.
+   */
   readonly findings: readonly Finding[]
-  /** Absent if the cluster takes no restore points, or does not report them to this user. */
+  /** The backup status, or undefined if the cluster takes no restore points or hides them from this user. */
   readonly backup?: BackupStatus | undefined
   readonly gaps: readonly Gap[]
 }
@@ -30,7 +33,7 @@ export interface ClusterSnapshot {
 export interface Gap {
   /** What is missing, such as `Bytes that each topic's readers fetch`. */
   readonly what: string
-  /** A whole sentence. */
+  /** The reason, as a full sentence. */
   readonly why: string
 }
 
@@ -39,49 +42,49 @@ export interface BrokerState {
   readonly rack: string | null
   readonly host: string
   readonly port: number
-  /** Whether it serves clients. */
+  /** Whether the broker is serving clients. */
   readonly isRunning: boolean
-  /** How many partitions it leads. */
+  /** The number of partitions that the broker leads. */
   readonly leaders: number
   readonly replicas: number
-  /** Its replicas that are not in sync. */
+  /** The number of the broker's replicas that are out of sync. */
   readonly replicasBehind: number
-  /** Empty if unknown. */
+  /** The log directories, or an empty list if they are unknown. */
   readonly directories: readonly DirectoryState[]
-  /** Of the disks with its directories, whoever uses them. Null if unknown. */
+  /** The space used on the broker's disks, including other data on them, or null if unknown. */
   readonly usedBytes: number | null
   readonly totalBytes: number | null
-  /** Negative if the use shrinks. Null until it is known. */
+  /** The growth of disk usage, negative if it is shrinking. Null until it is known. */
   readonly growthBytesPerHour: number | null
-  /** When its fullest disk will be full, in epoch milliseconds. Null if it is not growing, or if unknown. */
+  /** When the broker's fullest disk will be full, in epoch milliseconds. Null if usage is not growing or is unknown. */
   readonly fullAtMs: number | null
-  /** Bytes per second that producers write to it; null if unknown. */
+  /** The bytes per second produced to this broker, or null if unknown. */
   readonly writtenPerSecond: number | null
-  /** Bytes per second that consumers read from it; null if unknown. */
+  /** The bytes per second consumed from this broker, or null if unknown. */
   readonly readPerSecond: number | null
 }
 
 /** A log directory. Sizes are null if the broker does not report them. */
 export interface DirectoryState {
   readonly path: string
-  /** Of the whole disk, including other data on it. */
+  /** The space used on the whole disk, including other data on it. */
   readonly usedBytes: number | null
   readonly totalBytes: number | null
   readonly freeBytes: number | null
-  /** Why it cannot be used; null if it can. */
+  /** The reason why the directory is unusable, or null if it is healthy. */
   readonly error: string | null
-  /** Its disk does not respond. The directory is used again when it does. */
+  /** Whether the disk has stopped responding. The directory is used again once it responds. */
   readonly isStalled?: boolean
 }
 
 export interface TopicState {
   readonly name: string
-  /** Changes when the topic is recreated. */
+  /** The topic ID, which changes when the topic is recreated. */
   readonly id: string
   readonly isInternal: boolean
-  /** By number. */
+  /** The partitions, indexed by partition number. */
   readonly partitions: readonly PartitionState[]
-  /** Of all replicas; null if unknown. */
+  /** The total size of all replicas, or null if unknown. */
   readonly bytesOnDisks: number | null
   /** Records written per second; null until it is known. */
   readonly recordsPerSecond: number | null
@@ -91,9 +94,9 @@ export interface TopicState {
   readonly readPerSecond: number | null
   /** The topic-level overrides. */
   readonly settings: ReadonlyMap<string, string>
-  /** Whether `settings` is empty because the user may not describe them. */
+  /** Whether `settings` is empty because the user may not describe the topic's configs. */
   readonly hasHiddenSettings?: boolean
-  /** The groups that have read it, sorted. */
+  /** The groups that have read this topic, sorted by name. */
   readonly groups: readonly string[]
   /** The worst finding about this topic. */
   readonly risk: Finding | null
@@ -101,50 +104,52 @@ export interface TopicState {
 
 export interface PartitionState {
   readonly partition: number
-  /** The broker that leads it; null if none does. */
+  /** The leader's broker ID, or null if there is no leader. */
   readonly leader: number | null
   readonly replicas: readonly number[]
-  /** The replicas in sync. */
   readonly isr: readonly number[]
-  /** Null if unknown, for example without a leader. */
+  /** The log start offset, or null if unknown, for example without a leader. */
   readonly startOffset: number | null
   /** The offset after the last record that consumers can read. */
   readonly endOffset: number | null
   /** The size of one replica. */
   readonly bytes: number | null
-  /** Only with tiered storage. */
+  /** The partition's remote log, if the topic uses tiered storage. */
   readonly remote?: RemoteLog | undefined
 }
 
 export interface GroupState {
   readonly name: string
   readonly type: 'classic' | 'consumer' | 'share' | 'streams'
-  /** `consumer`, `connect` or another one; empty if only offsets are stored. */
+  /** The protocol type, such as `consumer` or `connect`. It is empty if the group only stores offsets. */
   readonly protocolType: string
-  /** As Kafka names it: `Stable`, `Empty`, … */
+  /** Kafka's name for the group state, such as `Stable` or `Empty`. */
   readonly state: string
-  /** Null if unknown. */
+  /** The number of members, or null if unknown. */
   readonly members: number | null
   readonly coordinator: number | null
-  /** The topics of its offsets, sorted. */
+  /** The topics for which the group has offsets, sorted by name. */
   readonly topics: readonly string[]
-  /** Its lag in records; null if unknown. */
+  /** The group's lag in records, or null if unknown. */
   readonly unread: number | null
-  /** Its time lag: the age of the oldest unread record, as far as known; 0 if it is caught up. */
+  /** The group's time lag: the estimated age of its oldest unread record, or 0 if it is caught up. */
   readonly behindMs: number | null
-  /** The parts of its lag, for users who may see only some of its topics. Topics without lag are left out. */
+  /**
+   * The lag in each topic that has any. It lets the console recompute totals for users who may see only some topics.
+   */
   readonly lagByTopic?: readonly TopicLag[] | undefined
-  /** Whether it also reads topics that the user may not describe. Its lag is then that of the others. */
+  /**
+   * Whether the group also reads topics that the user may not describe. Its lag then covers only the visible topics.
+   */
   readonly hasHiddenTopics?: boolean
-  /** Why it is behind, in a few words; null if unknown, or if it is not. */
+  /** A short reason for the lag, or null if it is unknown or the group is not behind. */
   readonly because: string | null
-  /** Its delayed retries, which are no part of its lag. Absent if it uses none, or if they are unknown. */
+  /** The group's delayed retries, which do not count as lag. Undefined if it uses none or they are unknown. */
   readonly retries?: WaitingRetries | undefined
   /** The finding about this group. */
   readonly risk: Finding | null
 }
 
-/** The lag of a group in one topic. */
 export interface TopicLag {
   readonly topic: string
   readonly unread: number

@@ -4,9 +4,9 @@ const HOUR_MS = 3_600_000
 const DAY_MS = 24 * HOUR_MS
 const DAYS = ['Sunday', 'Monday', 'Tuesday', 'Wednesday', 'Thursday', 'Friday', 'Saturday']
 
-/** When something will happen, by UTC: `today at about 17:00`, `tomorrow at about 03:00`, `on Thursday`, `on 2027-01-16`. */
+/** Formats a future time in UTC, such as `today at about 17:00`, `on Thursday` or `on 2027-01-16`. */
 export function futureText(atMs: number, nowMs: number): string {
-  // A forecast to the minute would promise too much.
+  // Round to the hour, because forecasts are not accurate to the minute.
   const at = new Date(Math.round(atMs / HOUR_MS) * HOUR_MS)
   const days = Math.floor(at.getTime() / DAY_MS) - Math.floor(nowMs / DAY_MS)
   if (days <= 1) return `${days === 1 ? 'tomorrow' : 'today'} at about ${at.toISOString().slice(11, 16)}`
@@ -15,7 +15,7 @@ export function futureText(atMs: number, nowMs: number): string {
 
 const MAX_NAMES = 5
 
-/** The first names, and `…` if there are more. */
+/** Lists the first few names, followed by `…` if there are more. */
 export function formatNames(names: readonly string[]): string {
   return `${names.slice(0, MAX_NAMES).join(', ')}${names.length > MAX_NAMES ? ', …' : ''}`
 }
@@ -24,7 +24,7 @@ export function percentText(share: number): string {
   return `${Math.round(100 * Math.min(1, share))} %`
 }
 
-/** `client import (user alice)`. A client that has not authenticated is named only by its id. */
+/** Describes a client, such as `client import (user alice)`. The user is omitted for an unauthenticated client. */
 export function clientText({ user, clientId }: ClientName): string {
   return `${clientId === '' ? 'a client without an id' : `client ${clientId}`}${user === 'ANONYMOUS' ? '' : ` (user ${user})`}`
 }

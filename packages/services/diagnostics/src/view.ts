@@ -3,7 +3,7 @@ import type { ClusterSnapshot } from './snapshot.ts'
 
 /** Values at even intervals, the oldest first; NaN where unknown. */
 export interface Series {
-  /** Epoch milliseconds of the first value. */
+  /** The time of the first value, in epoch milliseconds. */
   readonly startMs: number
   readonly stepMs: number
   readonly values: Float64Array | readonly number[]
@@ -19,13 +19,13 @@ export interface History {
   diskUsage(broker: number): Series
   /** The mean milliseconds that a write to a broker spends in a phase. */
   produceMs(broker: number, phase: ProducePhase): Series
-  /** A broker's last report, which names topics regardless of ACLs; null if it has none. */
+  /** Returns a broker's last activity report, or null. The report is not filtered by ACLs, so it can name any topic. */
   activity(broker: number): BrokerActivity | null
-  /** Records that a group has not read. */
+  /** A group's lag in records. */
   offsetLag(group: string): Series
-  /** Milliseconds that a group is behind. */
+  /** A group's lag in milliseconds. */
   timeLag(group: string): Series
-  /** Bytes per second that producers write to a topic. It begins anew if the topic does. */
+  /** The bytes per second produced to a topic. The series starts over if the topic is recreated. */
   writtenTo(topic: string): Series
 }
 
@@ -33,7 +33,7 @@ export interface History {
 export interface ClusterView {
   /** The latest snapshot, even while the cluster is unreachable; null before the first. */
   readonly snapshot: ClusterSnapshot | null
-  /** Why there is no newer snapshot; null if there is one. */
+  /** The reason why refreshes are failing, or null if the snapshot is current. */
   readonly problem: { readonly sinceMs: number; readonly message: string } | null
   readonly history: History
   /** Signals that a page is being viewed. An idle view is refreshed less often. */

@@ -6,8 +6,8 @@ const LIST_TIMEOUT_MS = 15_000
 const TIMEOUT_MS = 5_000
 
 /**
- * Lists ACLs. Null if the cluster has no authorizer, so that every user may do everything. An error is no evidence for that: the settings of every
- * broker that responds must confirm it, and otherwise this rejects.
+ * Lists ACLs, or returns null if the cluster has no authorizer and so allows everything. An error code alone does not
+ * prove that: this rejects unless the settings of every responding broker confirm it.
  */
 export async function listAcls(
   admin: Admin,

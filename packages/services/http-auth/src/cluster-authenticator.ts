@@ -5,7 +5,7 @@ import { type ConnectionOptions, createClient, KafkaError, type SaslOptions } fr
 /** How long a successful authentication is cached, and so how long an old password keeps working. */
 const VALID_MS = 60_000
 const CHECK_MS = 15_000
-/** Each check costs the cluster a SASL authentication. */
+/** Limits concurrent checks, because each costs the cluster a SASL authentication. */
 const MAX_CHECKS = 16
 const MAX_CACHED = 1_000
 
@@ -15,11 +15,17 @@ const MAX_CLAIMS = 24
 /** What all brokers accept as a SASL authorization ID: printable ASCII without `,` and `=`. */
 const AUTHORIZATION_ID = /^[ -+\--<>-~]+$/
 
-/** A server that has a token itself checks passwords with the first of these that the cluster has enabled. */
+/**
+ * If the server itself authenticates with a token, it checks passwords with the first of these mechanisms that the
+ * cluster has enabled.
+ */
 const PASSWORD_MECHANISMS = ['SCRAM-SHA-512', 'SCRAM-SHA-256', 'PLAIN'] as const
 
 export interface ClusterAuthenticatorOptions {
-  /** How the server connects to the cluster. It must have `sasl`, whose mechanism is used for the passwords of users unless it is OAUTHBEARER. */
+  /**
+   * The server's own connection options, which must include `sasl`. User passwords are checked with the same mechanism,
+   * unless it is OAUTHBEARER.
+   */
   readonly connection: ConnectionOptions
   /** The brokers' `sasl.oauthbearer.sub.claim.name`, if it is known. It is needed only for names that the cluster cannot confirm. */
   readonly claim?: string | undefined
@@ -45,7 +51,7 @@ export class ClusterAuthenticator {
       })
     this.connection = connection
     const { sasl, tls } = connection
-    // PLAIN sends the password as it is.
+    // Fall back to PLAIN only over TLS, because it sends the password in clear text.
     this.mechanisms =
       'password' in sasl ? [sasl.mechanism] : PASSWORD_MECHANISMS.filter((one) => one !== 'PLAIN' || tls)
     this.claim = claim
@@ -66,7 +72,10 @@ export class ClusterAuthenticator {
     return user === null ? { problem: 'needs login' } : { user }
   }
 
-  /** Null if too many checks are in progress. Resolves with null if the credentials are invalid. */
+  /**
+   * Returns the cached or newly started check, which resolves with the user, or with null for invalid credentials.
+   * Returns null directly if too many checks are in progress.
+   */
   private cachedUser(login: Login): Promise<string | null> | null {
     const key = createHash('sha256').update(JSON.stringify(login)).digest('base64')
     const known = this.known.get(key)
@@ -89,7 +98,7 @@ export class ClusterAuthenticator {
   }
 
   private async passwordUser({ user, password }: Extract<Login, { scheme: 'basic' }>): Promise<string | null> {
-    // PLAIN separates its fields with NUL.
+    // Reject NUL characters, which PLAIN uses as its field separator.
     if (user === '' || password === '' || `${user}${password}`.includes('\0')) return null
     for (const mechanism of this.mechanisms) {
       const outcome = await this.attempt({ mechanism, username: user, password })
@@ -99,8 +108,8 @@ export class ClusterAuthenticator {
   }
 
   /**
-   * Brokers do not say as whom they have authenticated a token, but they reject a SASL authorization ID that is not its principal (RFC 7628). So each
-   * claim that could be the name is offered as that ID, and the one that the cluster accepts is the user.
+   * Finds the user of a token. Brokers do not report the principal, but they reject a SASL authorization ID that
+   * differs from it (RFC 7628). So this tries each candidate claim as that ID until one is accepted.
    */
   private async tokenUser(token: string): Promise<string | null> {
     const sasl = { mechanism: 'OAUTHBEARER', token: () => token } as const
@@ -109,11 +118,12 @@ export class ClusterAuthenticator {
     const candidates = names.filter(([, name]) => AUTHORIZATION_ID.test(name)).slice(0, MAX_CLAIMS)
     for (const [at, [claim, name]] of candidates.entries()) {
       if (await this.authenticate({ ...sasl, authorizationId: name })) {
-        // Claims with the same value cannot be told apart.
+        // Remember the claim only if no other claim has the same value.
         if (names.filter(([, other]) => other === name).length === 1) this.claim = claim
         return name
       }
-      // An invalid token must not cost an attempt per claim.
+      // After the first rejection, check the token itself, so that an invalid token does not cost one attempt per
+      // claim.
       if (at === 0 && !(await this.authenticate(sasl))) return null
     }
     if (candidates.length === 0 && !(await this.authenticate(sasl))) return null
@@ -146,7 +156,7 @@ export class ClusterAuthenticator {
 
 type Login = Exclude<HttpCredentials, { readonly scheme: 'other' }>
 
-/** The claims of a token that are text, the most likely user name first. */
+/** Returns a token's string claims, with the most likely user name first. */
 function possibleNames(
   token: string,
   expected: string | undefined,
@@ -166,7 +176,7 @@ function remainingMs(login: Login): number {
   return typeof expiry === 'number' ? expiry * 1000 - Date.now() : Infinity
 }
 
-/** Empty if the token is not a JWT. */
+/** Decodes a token's claims without verifying it. Returns an empty object if it is not a JWT. */
 function unverifiedClaims(token: string): Readonly<Record<string, unknown>> {
   try {
     return { ...(JSON.parse(Buffer.from(token.split('.')[1] ?? '', 'base64url').toString()) as object) }

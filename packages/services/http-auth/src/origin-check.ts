@@ -10,19 +10,24 @@ const LOCAL = /^[^.]+$|\.(?:localhost|local|localdomain|internal|svc|lan|home|co
 export interface KnownNames {
   /** The names of the server itself. */
   readonly own: readonly string[]
-  /** The domains of its network, such as `example.com`: see `localDomains`. */
+  /** The DNS domains of the server's network, such as `example.com`. See `localDomains`. */
   readonly domains: readonly string[]
   /** Additional names from the settings; `*` allows all. */
   readonly further: readonly string[]
   /** The allowed origins, separated by commas; `*` allows all. */
   readonly origin: string
-  /** The fix for an unknown host name, and for a rejected origin. Each server has its own settings for them. */
+  /**
+   * The fixes to suggest for an unknown host name and for a rejected origin. They differ because each server has its
+   * own settings.
+   */
   readonly advice: { readonly name: string; readonly origin: string }
 }
 
 /**
- * Why a request is rejected as a possible attack from a web page through a browser in the network; null if it is not. With DNS rebinding, `Host` has a name
- * that the attacker points at the server. In a cross-origin request, `Origin` has the attacker's site.
+ * Returns the reason to reject a request as a possible attack from a web page, or null if it is safe.
+ *
+ * With DNS rebinding, `Host` is a name that the attacker has pointed at this server. In a cross-origin request,
+ * `Origin` is the attacker's site.
  */
 export function originProblem(
   headers: IncomingHttpHeaders,
@@ -37,8 +42,8 @@ export function originProblem(
       return `This server does not accept the host name ${name}. ${advice.name}`
   }
   if (origin === undefined || allowed === '*' || allowed.split(',').some((one) => one.trim() === origin)) return null
-  // The request is same-origin, but a proxy has changed `Host`. Pages cannot set this header, and browsers send it only over HTTPS and to localhost, where
-  // DNS rebinding is not possible.
+  // Accept a same-origin request even if a proxy has changed `Host`. Pages cannot forge `Sec-Fetch-Site`, and browsers
+  // send it only over HTTPS or to localhost, where DNS rebinding is impossible.
   if (headers['sec-fetch-site'] === 'same-origin') return null
   const from = URL.canParse(origin) ? new URL(origin) : null
   const isSame = from !== null && from.host === URL.parse(`${from.protocol}//${host ?? ''}`)?.host
@@ -47,16 +52,21 @@ export function originProblem(
 }
 
 /**
- * Whether a browser may have sent the request. Other clients may use any name that is not public, such as `connect.kafka` in Kubernetes and Docker; browsers
- * may not, because an attacker may get such a name when new domains become public. Browsers send `Accept-Language`, which no page can prevent. So does Node's
- * `fetch`, but it sends only `Sec-Fetch-Mode`, which browsers always accompany with `Sec-Fetch-Site`.
+ * Whether a browser may have sent the request. Only other clients may use arbitrary non-public names such as
+ * `connect.kafka`, because an attacker could register one if its top-level domain becomes public.
+ *
+ * Browsers always send `Accept-Language`. So does Node's `fetch`, but unlike a browser it sends `Sec-Fetch-Mode`
+ * without `Sec-Fetch-Site`.
  */
 export function isFromBrowser(headers: IncomingHttpHeaders): boolean {
   const isOfNode = headers['sec-fetch-mode'] !== undefined && headers['sec-fetch-site'] === undefined
   return headers['accept-language'] !== undefined && !isOfNode
 }
 
-/** The DNS search domains of this machine. It knows itself only by its short name, but clients also use the fully qualified one. */
+/**
+ * Returns this machine's DNS search domains. Its host name is the short form, but clients may use the fully qualified
+ * name.
+ */
 export function localDomains(path = '/etc/resolv.conf'): readonly string[] {
   try {
     const lists = readFileSync(path, 'utf8').matchAll(/^(?:search|domain)[ \t]+(.*)$/gm)
@@ -74,8 +84,8 @@ function parseHostname(host: string): string {
 }
 
 /**
- * Whether a name ends with a top-level domain in which names can be registered today. Those with two letters are country codes, and `example` stands for all in
- * documentation.
+ * Whether a name is under a public top-level domain. All two-letter domains count as country codes, and `example`
+ * counts because documentation uses it for public names.
  */
 function isPublic(name: string): boolean {
   const last = name.slice(name.lastIndexOf('.') + 1)

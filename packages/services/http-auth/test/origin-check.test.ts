@@ -24,15 +24,15 @@ it.each([
   [{ host: 'connect-0.connect:8083' }],
   [{ host: 'connect.kafka_default:8083' }],
   [{ host: 'connect.service.consul' }],
-  // Node's fetch.
+  // The headers that Node's `fetch` sends.
   [{ host: 'connect.kafka:8083', 'accept-language': '*', 'sec-fetch-mode': 'cors' }],
   [{ host: 'connect-2.corp.example.com:8083' }],
   [{}],
   [{ host: 'connect:8083', origin: 'http://connect:8083' }],
   [{ host: 'connect', origin: 'https://console.example' }],
-  // A proxy with TLS that names the worker itself.
+  // A TLS proxy that rewrites `Host` to the worker's address.
   [{ host: '10.0.0.5:8083', origin: 'https://connect.example' }],
-  // A page whose own server passes its requests on.
+  // A page whose own server proxies its requests.
   [{ host: 'connect:8083', origin: 'https://ui.example', 'sec-fetch-site': 'same-origin' }],
 ])('answers a program or page with %j', (headers) => {
   expect(originProblem(headers, names)).toBeNull()
@@ -43,7 +43,7 @@ it.each([
   [{ host: 'evil.dev' }, /Set the names/],
   [{ host: 'evil.de' }, /Set the names/],
   [{ host: 'evil.xn--p1ai' }, /Set the names/],
-  // Such a domain could become public.
+  // A browser may not use this name, because `.kafka` could become a public domain.
   [{ host: 'evil.kafka', 'accept-language': 'en' }, /Set the names/],
   [
     { host: 'evil.kafka', 'accept-language': '*', 'sec-fetch-mode': 'cors', 'sec-fetch-site': 'same-origin' },

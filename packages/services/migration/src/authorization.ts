@@ -1,13 +1,15 @@
-// What the migration asks a cluster about its access control.
+// Reads a cluster's ACLs and probes permissions for a migration.
 import { ErrorCode } from '@millrace/base'
 import { type Acl, AuthorizationError, type Client, KafkaError } from '@millrace/client'
 
-/** Topics that are looked up at the same time. */
+/** The number of topics that are looked up concurrently. */
 const CHUNK_SIZE = 50
 
 /**
- * The ACLs of a cluster; null if it has no authorizer. SECURITY_DISABLED alone does not prove that: a node of an earlier release returns it to the clients
- * of other nodes, and so does a broker whose authorizer is not enabled yet. The settings of the brokers must agree.
+ * Returns a cluster's ACLs, or null if the brokers' settings confirm that it has no authorizer.
+ *
+ * SECURITY_DISABLED alone is no proof. A broker also returns it before its authorizer is enabled, and a node of an
+ * earlier release returns it to the clients of other nodes.
  */
 export async function listAcls({ admin }: Client): Promise<readonly Acl[] | null> {
   try {
@@ -27,12 +29,15 @@ export async function listAcls({ admin }: Client): Promise<readonly Acl[] | null
   }
 }
 
-/** Listings leave out the topics that the user may not describe. Returns the missing ACL for each of these unlisted topics to which that applies. */
+/**
+ * Finds which of these unlisted topics the user may not describe, since listings silently omit those. Returns the
+ * missing ACL for each.
+ */
 export async function deniedTopics({ admin }: Client, names: readonly string[]): Promise<ReadonlyMap<string, string>> {
   const denied = new Map<string, string>()
   const check = (name: string): Promise<unknown> =>
     admin.describeTopic(name).catch((error: unknown) => {
-      // Any other error leaves the caller with what the listing says.
+      // After any other error, the topic is assumed not to exist, as the listing suggests.
       if (error instanceof AuthorizationError) denied.set(name, error.needing('read').message)
     })
   for (let from = 0; from < names.length; from += CHUNK_SIZE)

@@ -4,7 +4,7 @@ import { BatchError, type Client } from '@millrace/client'
 export interface Clusters {
   readonly source: Client
   readonly target: Client
-  /** The names of the copied topics at the source, each with those of its copies here. */
+  /** Maps each source topic to the names of its mirror topics in this cluster. */
   readonly topics: ReadonlyMap<string, readonly string[]>
 }
 

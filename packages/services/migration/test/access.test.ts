@@ -3,7 +3,7 @@ import { type Client, KafkaError, type QuotaChange } from '@millrace/client'
 import { expect, test } from 'vitest'
 import { copyAccess, type SeenAccess } from '../src/follow/access.ts'
 
-/** A cluster that has ACLs, and a rate for each user. It refuses one for `nobody`. */
+/** A fake cluster with ACLs and a rate quota per user. It rejects quotas for the user `nobody`. */
 class Site {
   acls: readonly string[] = []
   readonly rates = new Map<string, number>()
@@ -38,7 +38,10 @@ class Site {
   }
 }
 
-/** Both sites have looked once. Then come a change at site a, the looks of these sites, and its correction. */
+/**
+ * After an initial poll at both sites, makes a change at site a, lets the sites in `polls` poll, and then corrects the
+ * change.
+ */
 async function corrected(polls: string, steps: readonly ((site: Site) => void)[]): Promise<readonly Site[]> {
   const [a, b] = [new Site(), new Site()]
   for (const [at, order] of ['baba', polls, 'abababab'].entries()) {

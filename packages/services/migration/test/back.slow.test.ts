@@ -11,7 +11,7 @@ async function endOf({ admin }: Client): Promise<number> {
   return (await admin.offsets('orders', 0)).latest
 }
 
-/** The group has a member here once, and then this offset. */
+/** Joins the group once on the target cluster, then commits `offset` for it. */
 async function moveGroup({ target }: Sites, offset: number): Promise<void> {
   for await (const _ of target.consumer({ group: 'billing', topics: ['orders'], from: 'earliest' })) break
   await target.admin.groups.alterOffsets('billing', [{ ...ORDERS, offset }])
@@ -22,7 +22,7 @@ test('a group never goes back to an offset that the source does not have, nor be
   const { source, target } = sites
   await sites.link('promoted')
   await sites.write('target', 'a=1')
-  // The marker of a transaction has an offset, which the source cannot leave out.
+  // A transaction marker takes up an offset, and failback cannot skip an offset at the source.
   await target.producer({ transactionalId: 'new' }).transaction(async (transaction) => {
     await transaction.send({ topic: 'orders', value: 'in a transaction' })
   })
@@ -167,7 +167,7 @@ test('offsets of a consumer without membership go back, and copied ones are left
   await target.admin.groups.copyOffsets('archive', [{ ...ORDERS, offset: 2 }])
   await target.admin.groups.alterOffsets('reports', [{ ...ORDERS, offset: 2 }])
   expect(await back(sites)).toMatchObject({ groups: ['reports'], problems: [] })
-  // The source has set the second group back since its offset was copied.
+  // The second group was rewound at the source after its offset was copied.
   expect(await source.admin.groups.offsetsOfAll(['reports', 'archive'])).toMatchObject([
     [{ offset: 2 }],
     [{ offset: 1 }],

@@ -53,7 +53,7 @@ test('a throttled copy catches up with a source that gets more than its share', 
 test('a copy catches up although the rests of other partitions leave it a turn only every six seconds', async () => {
   const { local, source, time, speed, backlogThrottle } = busy(4)
   speed.hasClients = true
-  // Each round of another partition with slow followers takes 1.2 seconds, and five of them come before this one.
+  // Simulates five partitions with slow followers ahead of this partition, each taking 1.2 seconds per round.
   let turn: Promise<void> | null = null
   backlogThrottle.wait = () => turn
   backlogThrottle.wrote = () => void (turn = time.sleep(6_000).then(() => void (turn = null)))

@@ -17,7 +17,7 @@ import {
 import { describe, expect, test } from 'vitest'
 import { batch, Copied, copying } from './copying.ts'
 
-/** What compaction leaves of a batch. */
+/** Simulates compaction: returns the batch with only the records at `offsets`. */
 function keeping(whole: Uint8Array, ...offsets: readonly number[]): Uint8Array {
   const filter = new RecordFilter(whole, whole.subarray(61))
   while (filter.reader.next()) if (offsets.includes(filter.reader.offset)) filter.keep()
@@ -39,7 +39,9 @@ function marker(offset: number, id: number, type: 'commit' | 'abort'): Uint8Arra
   return encodeMarker({ type, offset, leaderEpoch: 0, timestamp: 1_000, ...producer })
 }
 
-/** Copies from a replica with these batches, which a test may replace. An answer has at most `max` of them. */
+/**
+ * Mirrors from a fake replica that holds `batches`, which a test may replace. Each response has at most `max` batches.
+ */
 function from(local: Copied, batches: readonly Uint8Array[], max = 10) {
   const replica = { batches }
   const end = (): number => nextOffset(replica.batches.at(-1) as Uint8Array, 0)

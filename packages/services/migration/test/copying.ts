@@ -25,7 +25,7 @@ export function batch(at: number, { text, records = 1, epoch = 0, timestamp = 1_
   return encodeBatch(all, { baseOffset: at, leaderEpoch: epoch })
 }
 
-/** Time that passes only when a test says so. */
+/** A fake clock that the test advances. */
 export class Time {
   private nowMs = 0
   private timers: { readonly atMs: number; readonly run: () => void }[] = []
@@ -72,7 +72,7 @@ export class Copied implements CopiedPartition {
   readonly batches: Uint8Array[]
   logStart = 0
   writtenMs = 0
-  /** The followers have nothing above this offset. */
+  /** The offset up to which the followers have replicated. */
   replicated = Number.POSITIVE_INFINITY
 
   constructor({ batches = [], isCompacted = false }: { batches?: Uint8Array[]; isCompacted?: boolean } = {}) {
@@ -116,7 +116,7 @@ export class Copied implements CopiedPartition {
 
 type Answer = Partial<StoredBatches> | Error
 
-/** Where a source begins and ends, and its record with the highest timestamp. A test may change them. */
+/** The fake source's earliest, latest and max-timestamp offsets. A test may change them. */
 export interface Offsets {
   earliest?: number
   latest?: number
@@ -125,7 +125,7 @@ export interface Offsets {
 
 const RESPONSE_MS = 100
 
-/** Copies from a source that answers like this, until the test ends. */
+/** Mirrors from a fake source until the test ends. `answer` supplies the fetch responses. */
 export function copying(
   local: Copied,
   answer: (position: BatchPosition, calls: number) => Answer,

@@ -40,7 +40,7 @@ async function states({ source, target }: Both): Promise<readonly string[]> {
   )
 }
 
-/** The client, but its groups are listed in this way. */
+/** Wraps a client so that `change` overrides the fields of every group that it lists. */
 function listing(client: Client, change: Partial<GroupListing>): Client {
   const { groups } = client.admin
   const list: typeof groups.list = async (options) =>
@@ -185,7 +185,7 @@ test('a group is ready when it has no members at the source and its last offsets
   await commit(target, 2)
   for await (const _ of source.consumer({ group: 'billing', topics: ['orders'] })) {
     expect(await states(sites)).toEqual(['billing: at the source'])
-    // Kafka before 2.6 lists no states.
+    // Before Kafka 2.6, ListGroups returns no group states.
     expect(await states({ source: listing(source, { state: '' }), target })).toEqual(['billing: at the source'])
     break
   }
@@ -232,7 +232,7 @@ test('a node writes unchanged offsets again once an hour, so that they do not ex
     return (await target.admin.groups.markedOffsets(['billing']))[0]?.[0]?.copies
   }
   await expect.poll(() => copiesAfter(5_000)).toBe(1)
-  // Two more looks have ended when the second offset of another group is here.
+  // Wait for two more polls of the source, by having two offsets of another group copied in turn.
   for (const offset of [1, 2]) {
     await commit(source, offset, 'later')
     await expect.poll(() => time.pass(1_000).then(() => offsets(target, 'later'))).toEqual({ 'orders-0': offset })
@@ -251,7 +251,7 @@ test('members that have begun here without the offsets of their group are told h
     expect((await copy(sites)).failed).toEqual([{ group: 'billing', problem }])
     break
   }
-  // As members do when they stop.
+  // Commit as the group's members would when they stop.
   await commit(sites.target, 3)
   await sites.target.admin.groups.deleteOffsets('billing', [ORDERS])
   expect(await copy(sites)).toEqual({ copied: ['billing'], failed: [] })

@@ -71,7 +71,7 @@ test('only who may alter the cluster begins and ends copies, but everybody may r
     { 'mirror.source': 'hSsoLmkSRlCYXSPjO1mLDw:salaries' },
   ])
     await expect(admin.alterTopicConfigs('orders', changes)).rejects.toThrow(/authoriz/i)
-  // Tools that clone or edit a topic send all settings that they have read, also the defaults.
+  // Tools that clone or edit a topic send back every setting that they read, including the defaults.
   const defaults = { 'mirror.source': '', 'mirror.promoted': 'false' }
   await admin.createTopic({ name: 'clone', configs: defaults })
   await admin.alterTopicConfigs('clone', { ...defaults, 'retention.ms': '7' })

@@ -9,7 +9,7 @@ import { readDump } from '../src/index.ts'
 const directory = mkdtempSync(join(tmpdir(), 'millrace-dump-'))
 afterAll(() => rmSync(directory, { recursive: true }))
 
-// The lines have the form that Apache Kafka 4.3.1 prints. The number of iterations stands for the password.
+// These lines have the format that Apache Kafka 4.3.1 prints. The tests tell passwords apart by their iteration count.
 const KEY = Buffer.alloc(32, 7).toString('base64')
 const set = (name: string, iterations = 4_096): string =>
   `payload: {"type":"USER_SCRAM_CREDENTIAL_RECORD","version":0,"data":{"name":"${name}","mechanism":1,"salt":"${KEY}","storedKey":"${KEY}","serverKey":"${KEY}","iterations":${iterations}}}`
@@ -74,7 +74,7 @@ it.for([
   await expect(usersIn(text.join('\n'))).rejects.toThrow(new RegExp(`users.txt cannot be used: ${problem}$`))
 })
 
-// As Apache Kafka 3.9.1 has printed it.
+// Output captured from Apache Kafka 3.9.1.
 const FROM_ZOOKEEPER =
   "Configs for user-principal 'alice@example.com' are SCRAM-SHA-512=salt=eL26qZQOlKwiXdhP9jkgPX0cUTZTAhH0JWhKdWhghjc=,stored_key=Oi7TozcT+A2vINHAp3zh7B5LCG9C2hCO0UXqzybbAxqxnKe1Ytan8THA1ezJMCBze1fcZwEKuEDaTwLL6ViG8A==,server_key=AwYXEFwJe+VByQ5Zo2koBFZMEZLkaqwoV2LMlR/VfOwqTGlIY4bRFQJOp3JEy1zpZoQxoAnud/uw6Q1Y29AVvw==,iterations=4096,SCRAM-SHA-256=salt=66RdCy4aun6EetZzB0Hye08P0BlI0UgefmWmQOfz+Ok=,stored_key=/0pBcMna+7AVLyth8WyOc3yUbfjOyXNjEunaHtSj+FE=,server_key=VeT9QrnsCYdW/b+jdXIQW+JSuyCrJ1cOhjmPtgmuACg=,iterations=4096"
 

@@ -10,7 +10,7 @@ test('a node keeps to its rate limit, and reports what the source has deleted me
   await using source = await createTestCluster()
   const file = sourceFile(await source.addApplication({ kind: 'migration', topics: ['orders'] }))
   const properties = { 'migration.source.config': file, [LIMIT]: '1' }
-  // Its endpoint is read without credentials.
+  // The target is unsecured, because the test reads its HTTP endpoint without credentials.
   await using target = await createTestCluster({ http: true, properties, secured: false })
   const page = async (path: string): Promise<unknown> => (await fetch(`${target.http[0]}${path}`)).json()
   await source.client.admin.createTopic({ name: 'orders' })

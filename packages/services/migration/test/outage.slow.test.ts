@@ -17,7 +17,7 @@ test('committed records of a copy can be read, also after a restart, when its so
       await transaction.send({ topic: 'orders', value: id })
       await meanwhile()
     })
-  // The hole has one offset, which is too little to end both transactions.
+  // The gap is one offset wide, so it has no room for the markers of both transactions.
   await inTransaction('long', async () => {
     await inTransaction('short', async () => {
       await startMove(source.client, target.client, { topics: [] })
@@ -52,7 +52,7 @@ test('a copy continues after an unclean election, although the log of its source
   await source.send('orders', [{ value: 'a' }, { value: 'b' }, { value: 'c' }])
   await source.client.admin.deleteRecords('orders', 0, 2)
   await expect.poll(() => values(target)).toEqual(['b', 'c'])
-  // A later change of the metadata shows that the earlier ones are committed.
+  // Once this topic is created, all earlier metadata changes are known to be committed.
   await admin.createTopic({ name: 'other', replicationFactor: 1 })
   target.kill(leader)
   await target.start(follower)

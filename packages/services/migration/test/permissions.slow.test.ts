@@ -20,7 +20,7 @@ const OF_SHOP: Acl = {
   permission: 'allow',
 }
 
-/** A source with a record, a group, an ACL and a quota, whose user `mover` has these ACLs. */
+/** Starts a source cluster with a record, a group, an ACL and a quota, and grants `acls` to the user `mover`. */
 async function securedSource(acls: readonly NewAcl[]): Promise<TestCluster> {
   const source = await smallCluster({ users: { mover: 'secret' }, acls: [...acls, OF_SHOP], topics: { orders: {} } })
   await source.send('orders', [{ value: 'one' }])

@@ -70,7 +70,7 @@ test('a promotion leaves the last offset of a group here, although a slower look
   let writes = 0
   const copyOffsets: typeof groups.copyOffsets = async (group, offsets) => {
     if (++writes === 1) await commit(3)
-    // A node has read the same offset here, and an older one at the source.
+    // Simulates a node that read the same offset on the target, but a stale offset at the source.
     if (writes === 2)
       await groups.copyOffsets(
         group,
@@ -101,7 +101,8 @@ test('commands with another cluster than that of the brokers do not bring its qu
   await using wrong = await smallCluster({ topics: { orders: { records: [{ value: 'one' }] } } })
   await using target = await besides(source)
   await wrong.client.admin.quotas.alter([{ entity: { user: 'alice' }, quotas: { producer_byte_rate: 1 } }])
-  // `start` refuses it, unless the source has not answered the brokers yet.
+  // Create the mirror by hand. `start` accepts the wrong cluster only until the real source has responded to the
+  // brokers.
   const { topicId } = await wrong.client.admin.describeTopic('orders')
   await target.client.admin.createTopic({ name: 'orders', configs: { 'mirror.source': `${topicId}:orders` } })
   expect((await promote(wrong.client, target.client, NO_QUIET_PERIOD)).promoted).toEqual([])
@@ -149,7 +150,7 @@ test('a copy is not promoted while groups of the source have no coordinator', as
   await admin.groups.alterOffsets('billing', [{ ...ORDERS, offset: 0 }])
   await startMove(source.client, target.client, { topics: [] })
   await source.stop(3)
-  // Whichever broker is asked must know it.
+  // Wait on each broker, because the promotion may query either of them.
   for (const bootstrap of source.bootstrap.slice(0, 2)) {
     await using client = createClient({ ...source.connection, bootstrap: [bootstrap] })
     await expect.poll(async () => (await client.admin.describeCluster()).brokers).toHaveLength(2)
@@ -171,7 +172,7 @@ test('a promotion ends a transaction whose marker the source has deleted before 
     await startMove(source.client, target.client, { topics: [] })
     await expect.poll(() => admin.partitionOffsets([ORDERS], 'latest')).toEqual([1])
   })
-  // The marker is written after the commit is answered.
+  // Wait for the marker, which is written after the commit response.
   await expect.poll(() => source.client.admin.partitionOffsets([ORDERS], 'latest')).toEqual([2])
   await source.send('orders', [{ value: 'later' }])
   await source.client.admin.deleteRecords('orders', 0, 2)

@@ -33,7 +33,7 @@ async function untilCopied(source: TestCluster, target: TestCluster): Promise<vo
   await expect.poll(isCopied, POLL).toBe(true)
 }
 
-/** Leaves a retry of the record `job` waiting for an hour. */
+/** Fails the record `job`, so that its retry is scheduled an hour ahead. */
 async function failJob(cluster: TestCluster): Promise<void> {
   await cluster.send('emails', [{ value: 'job' }])
   const consumer = cluster.client.consumer({ group: 'mailer', topics: ['emails'] })

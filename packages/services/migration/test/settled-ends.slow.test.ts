@@ -3,7 +3,7 @@ import { movedTopics, promoteWithoutSource, settledEnds } from '../src/index.ts'
 import { besides, smallCluster } from './sites.ts'
 
 test('the end of a copy is not settled while its replication stalls, and a promotion stores that of its log', async () => {
-  // The copy follows this setting.
+  // The mirror topic inherits min.insync.replicas from the source.
   await using source = await smallCluster({ topics: { orders: { configs: { 'min.insync.replicas': '3' } } } })
   await using target = await besides(source, 3)
   const { client } = target

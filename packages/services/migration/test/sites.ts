@@ -7,7 +7,7 @@ import type { MemoryLogger } from '@millrace/runtime'
 import { createTestCluster, type TestCluster, type TestClusterOptions, type TestLogin } from '@millrace/testing'
 import { onTestFinished } from 'vitest'
 
-/** A cluster whose internal topics have two partitions instead of 50, which cost more than the rest of a test. */
+/** Starts a cluster whose internal topics have two partitions. The default of 50 would dominate the test's run time. */
 export function smallCluster(options: TestClusterOptions = {}): Promise<TestCluster> {
   const few = { 'offsets.topic.num.partitions': '2', 'transaction.state.log.num.partitions': '2' }
   return createTestCluster({ ...options, properties: { ...few, ...options.properties } })
@@ -23,7 +23,7 @@ export function sourceFile({ clientProperties }: Pick<TestLogin, 'clientProperti
   return file
 }
 
-/** A cluster whose nodes can copy topics of another one, with the ACLs of a migration. */
+/** Starts a target cluster that can mirror topics of `source`, as a user with the ACLs for a migration. */
 export async function besides(source: TestCluster, nodes = 1): Promise<TestCluster> {
   const file = sourceFile(await source.addApplication({ kind: 'migration', topics: ['*'] }))
   return smallCluster({ nodes, properties: { 'migration.source.config': file } })
@@ -34,10 +34,10 @@ export function errorsIn({ lines }: MemoryLogger): string {
   return lines.flatMap(({ level, fields }) => (level === 'error' ? [String(fields['problem'])] : [])).join('\n')
 }
 
-/** A record as `key=value`, as `key=` for a deletion, or whole. */
+/** A test record: `key=value`, `key=` for a tombstone, or a full `NewRecord`. */
 type Given = string | NewRecord
 
-/** Two clusters with a topic `orders` of one partition, which a test fills on each side as it likes. Nothing is copied. */
+/** Two clusters, each with a single-partition topic `orders`. No mirroring runs: the test fills each side itself. */
 export class Sites implements AsyncDisposable {
   readonly theirs: TestCluster
   readonly ours: TestCluster
@@ -59,8 +59,8 @@ export class Sites implements AsyncDisposable {
   }
 
   /**
-   * Makes the topic here a copy. No cluster takes a used topic as one, so it is stored as promoted. With `copied` the client of the test is told otherwise, until it
-   * promotes the topic.
+   * Marks the target topic as a mirror of the source. A topic in use cannot become a mirror, so it is always stored as
+   * promoted. With `copied`, the test's client reports it as unpromoted until that client promotes it.
    */
   async link(state: 'copied' | 'promoted'): Promise<void> {
     const { topicId } = await this.source.admin.describeTopic('orders')
@@ -82,7 +82,7 @@ export class Sites implements AsyncDisposable {
     }
   }
 
-  /** Writes one batch to each of these sides. */
+  /** Writes the records as one batch to the source, the target or both. */
   async write(sides: 'source' | 'target' | 'both', ...records: readonly Given[]): Promise<void> {
     const batch = encodeBatch(records.map((one) => (typeof one === 'string' ? record(one) : one)))
     for (const side of ['source', 'target'] as const)
@@ -106,7 +106,7 @@ export function record(text: string, more: Partial<NewRecord> = {}): NewRecord {
   }
 }
 
-/** The client, but something happens before each call of one of its admin's functions. */
+/** Wraps a client so that `happen` runs before each call of the admin method `name`. */
 export function before(client: Client, name: keyof Client['admin'], happen: () => Promise<unknown>): Client {
   const call = client.admin[name] as (...args: unknown[]) => unknown
   const value = async (...args: unknown[]): Promise<unknown> => {
@@ -116,13 +116,13 @@ export function before(client: Client, name: keyof Client['admin'], happen: () =
   return Object.create(client, { admin: { value: Object.create(client.admin, { [name]: { value } }) } }) as Client
 }
 
-/** The client, but with these functions in `admin.groups`. */
+/** Wraps a client, overriding the given methods of `admin.groups`. */
 export function replacing(client: Client, functions: Partial<Client['admin']['groups']>): Client {
   const groups = { value: Object.assign(Object.create(client.admin.groups) as object, functions) }
   return Object.create(client, { admin: { value: Object.create(client.admin, { groups }) } }) as Client
 }
 
-/** The first reads of the client return no batches, as those of Kafka do while its remote storage is slow. */
+/** Makes the client's first `times` reads return no batches, as Kafka does when its remote storage is slow. */
 export function answerWithoutRecords(client: Client, times: number): void {
   const open = client.batchReader.bind(client)
   let left = times

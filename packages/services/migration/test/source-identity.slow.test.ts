@@ -7,7 +7,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { promoteWithoutSource, startMove } from '../src/index.ts'
 import { errorsIn, smallCluster, sourceFile } from './sites.ts'
 
-/** Without TLS, so that one client configuration fits both clusters at the address. */
+/** The clusters use no TLS, so that one client configuration works for whichever is behind the address. */
 const properties = {
   'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
   'super.users': 'User:ANONYMOUS',
@@ -18,7 +18,7 @@ function aclOf(user: string): Acl {
   return { ...resource, principal: `User:${user}`, host: '*', operation: 'write', permission: 'allow' }
 }
 
-/** Stands for the DNS name of the primary site. */
+/** Starts a proxy to the current `cluster()`, which simulates the DNS name of the primary site. */
 async function addressOf(cluster: () => TestCluster): Promise<string> {
   const server = createServer((socket) => {
     const other = connect(Number(cluster().bootstrap[0]?.split(':').at(-1)), '127.0.0.1')
@@ -58,7 +58,8 @@ test('the brokers copy the ACLs and quotas of the source, and another cluster at
   await expect.poll(() => second.advance('5s').then(() => errorsIn(log))).toContain('from which no topic is copied')
   expect(await access()).toEqual({ users: ['User:shop'], quotas: 1 })
 
-  // Once a topic is copied from the new cluster, its ACLs are added. It has not revoked those that it never had.
+  // Once a topic is mirrored from the new cluster, that cluster's ACLs are added. The old cluster's ACLs stay, because
+  // nobody revoked them.
   await expect.poll(() => startMove(rebuilt.client, second.client, { topics: [] })).toMatchObject({ refused: [] })
   await expect.poll(access).toEqual({ users: ['User:shop', 'User:tracker'], quotas: 1 })
 })

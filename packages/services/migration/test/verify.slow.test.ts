@@ -85,7 +85,7 @@ test('an empty topic that was created again at the source is not the same', asyn
   expect(await differences(sites)).toEqual([expect.stringContaining('is not the one that was copied')])
 })
 
-// A record that the other side has in its place, and that a later one replaces, stands for one that compaction has removed.
+// The filler `z=0`, which `z=1` later replaces, simulates an offset whose record compaction has removed.
 test.for([
   ['a deletion that only the source still has', ['a=', 'z=1'], ['z=0', 'z=1'], null],
   ['a deletion that only the copy still has', ['z=0', 'z=1'], ['a=', 'z=1'], null],
@@ -184,7 +184,7 @@ test.for([
     const [moved] = partitionsOf(await movedTopics(sites.target))
     const returned = { producerId: returningId(moved as MovedPartition), producerEpoch: 0, baseSequence: 0 }
     await sites.source.admin.writeBatch(ORDERS, encodeBatch([record(late)], hasGoneBack ? returned : {}))
-    // The deletion of an unknown key stands for a record that compaction has removed.
+    // A tombstone for an unused key simulates a record that compaction has removed.
     await sites.write('target', 'z=', 'a=3')
     expect(await differences(sites)).toEqual([difference])
   },

@@ -1,12 +1,15 @@
 import type { Steps } from '@millrace/base'
 import type { BrokerSlot, Layout, PartitionSlot } from './layout.ts'
 
-/** How far a broker may deviate from the average before data is moved: this fraction of it, with a minimum in bytes. */
+/**
+ * The fraction by which a broker's size may deviate from the average before data is moved. A minimum in bytes also
+ * applies.
+ */
 const SLACK = 0.1
 const MIN_SLACK_BYTES = 100e6
-/** An exchange must gain this fraction of the slack to be worth the copying. */
+/** A swap must reduce the imbalance by this fraction of the slack to be worth the copying. */
 const MIN_GAIN = 0.25
-/** With how many of the smallest replicas, and of the emptiest brokers, an exchange is tried. */
+/** The search for a swap considers only this many of the smallest replicas and of the emptiest brokers. */
 const MAX_TRIED = 20
 const MAX_BROKERS = 3
 
@@ -15,11 +18,11 @@ interface Swap {
   readonly from: BrokerSlot
   readonly to: BrokerSlot
   readonly large: PartitionSlot
-  /** Null if the full broker has one replica more, so that none needs to move back. */
+  /** The replica that moves back. Null if the full broker has an extra replica, so that a one-way move suffices. */
   readonly small: PartitionSlot | null
 }
 
-/** Exchanges replicas between brokers until each has about the same number of bytes. Their numbers of replicas stay even. */
+/** Swaps replicas between brokers until each stores about the same number of bytes. Replica counts stay balanced. */
 export function* balanceBytes(layout: Layout): Steps {
   for (let next = yield* nextSwap(layout); next !== null; next = yield* nextSwap(layout)) {
     const { from, to, large, small } = next
@@ -48,7 +51,7 @@ interface Pair {
   readonly minGain: number
 }
 
-/** The exchange that evens out most and moves least. */
+/** Finds the swap that best reduces the imbalance while moving the least data. */
 function bestSwap(layout: Layout, { from, to, minGain }: Pair): Swap | null {
   const gap = from.bytes - to.bytes
   if (gap < 2 * minGain) return null
@@ -75,7 +78,7 @@ function bestSwap(layout: Layout, { from, to, minGain }: Pair): Swap | null {
   return best
 }
 
-/** Those of one size in the order of their names, so that the plan does not depend on the order of the metadata. */
+/** Orders partitions by size, then by name, so that the plan does not depend on the order of the metadata. */
 function bySize({ bytes, planned }: PartitionSlot, other: PartitionSlot): number {
   const { topic, partition } = other.planned
   if (bytes !== other.bytes) return bytes - other.bytes

@@ -8,7 +8,7 @@ interface Quantity {
   transfer(partition: PartitionSlot, from: BrokerSlot, to: BrokerSlot): void
 }
 
-/** Moves replicas until no broker has two more than another, where racks allow it. */
+/** Moves replicas until the brokers' replica counts differ by at most one, as far as racks allow. */
 export function balanceReplicas(layout: Layout): Steps {
   return balanceCounts(layout.open, {
     of: ({ replicas }) => replicas,
@@ -17,7 +17,9 @@ export function balanceReplicas(layout: Layout): Steps {
   })
 }
 
-/** Changes preferred leaders until no broker has two more than another, where its replicas allow it. Moves no data. */
+/**
+ * Changes preferred leaders until leader counts differ by at most one, as far as the assignment allows. Moves no data.
+ */
 export function balanceLeaders(layout: Layout): Steps {
   return balanceCounts(layout.open, {
     of: ({ leaders }) => leaders,
@@ -45,7 +47,9 @@ function* balanceCounts(brokers: readonly BrokerSlot[], quantity: Quantity): Ste
 /** The path of brokers along which a transfer goes. */
 interface Path {
   readonly brokers: readonly BrokerSlot[]
-  /** What the first one gives, if that is known already. It takes long to find among many topics. */
+  /**
+   * The partition that the first broker hands over, if already known. Finding it is slow when there are many topics.
+   */
   readonly transfer: PartitionSlot | null
 }
 
@@ -79,7 +83,10 @@ interface Search {
   readonly ascending: readonly BrokerSlot[]
   readonly poorer: readonly BrokerSlot[]
   readonly quantity: Quantity
-  /** Brokers visited by an earlier search. Their load is at most that of its start, so they cannot reach a less loaded broker either. */
+  /**
+   * Brokers that an earlier, failed search visited. They are no more loaded than its starting broker, so a search from
+   * them would fail too.
+   */
   readonly tried: Set<BrokerSlot>
 }
 
@@ -100,8 +107,8 @@ function shortestPath(from: BrokerSlot, { ascending, poorer, quantity, tried }: 
 }
 
 /**
- * The best partition to transfer between two brokers: from the topic that the receiver lacks most, and of the size that best evens out their bytes.
- * Null if there is none.
+ * Picks the partition to transfer between two brokers, or null if none can move. Prefers the topic that the receiver
+ * lacks most, and the size that best balances their bytes.
  */
 function bestTransfer(from: BrokerSlot, to: BrokerSlot, quantity: Quantity): PartitionSlot | null {
   const [given, taken] = [quantity.of(from), quantity.of(to)]

@@ -2,7 +2,7 @@ import type { ConsumedRecord, Consumer } from '@millrace/client'
 
 type Value = string | number | readonly number[] | null
 
-/** One thing that a request has changed. Kinds and actions of newer nodes are possible, too. */
+/** One change made by a request. Newer nodes may write types and actions that this version does not know. */
 export interface Change {
   readonly type: string
   readonly name: string
@@ -11,7 +11,7 @@ export interface Change {
     readonly name: string
     readonly from: string | null
     readonly to: string | null
-    /** The values are secret. */
+    /** Set if the values are hidden because they are secret. */
     readonly isHidden?: true
   }[]
   readonly partitions?: readonly {
@@ -26,7 +26,7 @@ export interface Change {
 
 /** A record of the topic `__changes`: who changed what. */
 export interface ChangeRecord {
-  /** In ISO 8601. */
+  /** The time of the change, in ISO 8601. */
   readonly time: string
   /** Null if the user did not authenticate. */
   readonly user: string | null
@@ -35,13 +35,16 @@ export interface ChangeRecord {
   readonly changes: readonly Change[]
 }
 
-/** Reads the records of a consumer of `__changes` to their end, the oldest first, and counts those that are not valid change records. */
+/**
+ * Reads a consumer of `__changes` to its end. Returns the change records, oldest first, and the number of invalid
+ * records.
+ */
 export async function readChangeRecords(
   consumer: Consumer,
 ): Promise<{ readonly records: readonly ChangeRecord[]; readonly unreadable: number }> {
   const all: (ChangeRecord | null)[] = []
   for await (const batch of consumer.batches()) for (const record of batch) all.push(parseChangeRecord(record))
-  // Nodes write concurrently, and retry failed writes later.
+  // Sort by time, because nodes write concurrently and retry failed writes later.
   const records = all.filter((one) => one !== null).sort((a, b) => Date.parse(a.time) - Date.parse(b.time))
   return { records, unreadable: all.length - records.length }
 }

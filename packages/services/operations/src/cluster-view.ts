@@ -16,7 +16,7 @@ import type { PlannedMove } from './plan.ts'
 
 type Admin = Client['admin']
 
-/** What operations need of a `Client`. */
+/** The part of `Client` that this package uses. */
 export interface AdminClient {
   readonly admin: Admin
   /** Replaces the real timer, in the simulator. */
@@ -27,27 +27,27 @@ export function pause(client: AdminClient, ms: number): Promise<void> {
   return client.sleep?.(ms) ?? sleep(ms)
 }
 
-/** Long enough for the election of a controller while partitions move. */
+/** A request timeout that is long enough to outlast a controller election while partitions move. */
 export const LONG_TIMEOUT = { timeoutMs: 60_000 }
 
-/** The brokers know a new assignment within this time. */
+/** The time that brokers are given to learn of a new assignment. */
 export const METADATA_DELAY_MS = 1_000
 
 /** The brokers and partitions of a cluster, as plans need them. */
 export interface ClusterView {
   readonly brokers: readonly (PlannedBroker & BrokerDescription)[]
-  /** Where the replicas will be, which is what plans start from: at the target of a move in progress, unless it cannot complete. */
+  /** The assignment that plans start from. A move in progress counts as done, unless it cannot complete. */
   readonly partitions: readonly PlannedPartition[]
   /** The moves in progress. */
   readonly moving: readonly OngoingMove[]
-  /** Where the replicas are, including those that a move adds or removes. */
+  /** The current assignment, including replicas that a move is adding or removing. */
   readonly topics: readonly TopicMetadata[]
   readonly logDirs: readonly LogDir[]
 }
 
 /** A move in progress. */
 export interface OngoingMove extends PlannedMove {
-  /** Whether all brokers of its target run. */
+  /** Whether all target brokers are running, so that the move can complete. */
   readonly canEnd: boolean
 }
 
@@ -83,13 +83,16 @@ export async function viewCluster(admin: Admin): Promise<ClusterView> {
   }
 }
 
-/** Managed services such as Event Hubs have no APIs for reassignments and disks. */
+/**
+ * Treats an unsupported API as an empty result. Managed services such as Event Hubs lack the reassignment and disk
+ * APIs.
+ */
 function noneIfUnsupported(error: unknown): readonly never[] {
   if (error instanceof KafkaError && error.codeName === 'UNSUPPORTED_VERSION') return []
   throw error
 }
 
-/** A move in progress as a plan has it. */
+/** Converts a reassignment in progress to a `PlannedMove`. */
 export function plannedMove(
   { topic, partition, replicas, adding, removing }: Reassignment,
   bytes: number | null,
@@ -124,12 +127,15 @@ export async function describePartitions(
   )
 }
 
-/** The log directories of the brokers that respond, or only of some. */
+/** Describes the log directories of `brokers` (by default all), skipping brokers that do not respond. */
 export async function describeLogDirs(admin: Admin, brokers?: readonly number[]): Promise<readonly LogDir[]> {
   return admin.logDirs.describe(brokers).catch((error: unknown) => succeededItems<readonly LogDir[]>(error).flat())
 }
 
-/** The results of a call of which only some items failed. Throws other errors, and a missing ACL: it says nothing about the item. */
+/**
+ * Returns the successful results of a `BatchError`. Rethrows other errors, and also authorization failures, which say
+ * nothing about an item's state.
+ */
 export function succeededItems<T>(error: unknown): T[] {
   if (!(error instanceof BatchError)) throw error
   const denial = findAuthorizationError(error)
@@ -137,7 +143,7 @@ export function succeededItems<T>(error: unknown): T[] {
   return error.outcomes.filter((outcome) => !(outcome instanceof Error)) as T[]
 }
 
-/** Whether all online directories of a broker are cordoned, which is also the rule of the controller. */
+/** Whether a broker is cordoned by the controller's definition: all its online directories are cordoned. */
 export function isCordoned(logDirs: readonly LogDir[], broker: number): boolean {
   const own = logDirs.filter((one) => one.broker === broker)
   return own.some(({ cordoned }) => cordoned) && own.every(({ cordoned, error }) => cordoned || error !== null)

@@ -4,15 +4,20 @@ import { type AdminClient, isCordoned, LONG_TIMEOUT, pause, runningBrokers, succ
 
 const CORDON = 'cordoned.log.dirs'
 const UNKNOWN_SETTING: ReadonlySet<number> = new Set([ErrorCode.INVALID_CONFIG, ErrorCode.INVALID_REQUEST])
-/** Apache Kafka changes the settings of a broker only through that broker, so the client keeps trying to reach one that is down. */
+/**
+ * The timeout for configuring a stopped broker. Apache Kafka changes a broker's settings only through that broker, so
+ * the client retries until the timeout.
+ */
 const STOPPED_TIMEOUT = { timeoutMs: 10_000 }
 const POLL_INTERVAL_MS = 500
-/** A broker learns of a changed cordon within this many polls. */
+/** How many times to poll for a broker to report that it is no longer cordoned. */
 const UNCORDON_POLLS = 10
 
 /**
  * Cordons a broker, so that it gets no new replicas. Returns false if the cluster cannot do that now.
- * `*` joins the paths of the cordoned disks, so that they outlast it. It replaces them only if the cluster refuses that list.
+ *
+ * Appends `*` to the cordoned paths, so that cordons of single disks survive an uncordon. If the cluster refuses that
+ * list, sets only `*`.
  */
 export async function cordon(client: AdminClient, id: number): Promise<boolean> {
   return (await setCordon(client, id, { append: '*' })) || setCordon(client, id, '*')
@@ -24,7 +29,10 @@ export async function uncordon(client: AdminClient, id: number): Promise<boolean
   return setCordon(client, id, isRunning ? await remainingPaths(client, id) : { subtract: '*' })
 }
 
-/** Throws if a broker stays closed after {@link uncordon}: its file may cordon all its disks, or the others may have failed. */
+/**
+ * Throws if a broker still accepts no replicas after {@link uncordon}. This happens if each of its disks has failed or
+ * is cordoned in its properties file.
+ */
 export async function checkUncordoned(client: AdminClient, id: number): Promise<void> {
   for (let polls = 0; polls < UNCORDON_POLLS; polls++) {
     if ((await cordonStates(client, [id])).get(id) !== true) return
@@ -35,7 +43,10 @@ export async function checkUncordoned(client: AdminClient, id: number): Promise<
   })
 }
 
-/** The dynamic cordon without `*`. Null if it names no path, or all of them, which would keep the broker closed. */
+/**
+ * Returns the dynamic cordon setting without `*`. Returns null if no path is left, or if the paths cover every disk and
+ * would keep the broker cordoned.
+ */
 async function remainingPaths({ admin }: AdminClient, id: number): Promise<string | null> {
   const entries = await admin.brokerConfigs(id, LONG_TIMEOUT)
   const value = entries.find(({ name, source }) => name === CORDON && source === 'dynamic-broker')?.value ?? ''
@@ -59,7 +70,7 @@ async function setCordon({ admin }: AdminClient, id: number, value: ConfigChange
   }
 }
 
-/** Whether each of these brokers is cordoned, by its own report. Those that are down or do not respond are missing. */
+/** Asks each broker whether it is cordoned. Brokers that are down or do not respond are omitted from the result. */
 export async function cordonStates(
   { admin }: AdminClient,
   brokers: readonly number[],

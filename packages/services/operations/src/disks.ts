@@ -4,10 +4,10 @@ import type { Client, LogDir, LogDirMove, TopicPartition } from '@millrace/clien
 
 const CORDON = 'cordoned.log.dirs'
 const POLL_INTERVAL_MS = 250
-/** How long a broker may be unreachable, as in a restart. It continues its moves by itself. */
+/** How long to wait for an unreachable broker. After a restart, a broker resumes its disk moves by itself. */
 const UNREACHABLE_TIMEOUT_MS = 300_000
 const CORDON_TIMEOUT_MS = 30_000
-/** How long a command waits for a broker that copies nothing. */
+/** How long a command waits for disk moves that make no progress. */
 const IDLE_TIMEOUT_MS = 300_000
 
 /** A replica that moves to `path`, another log directory of its broker. */
@@ -16,7 +16,7 @@ export interface DiskMove extends LogDirMove {
   readonly bytes: number
 }
 
-/** The state of some moves. */
+/** The combined progress of a set of disk moves. */
 export interface DiskMoveProgress {
   readonly replicas: number
   readonly movedReplicas: number
@@ -25,7 +25,7 @@ export interface DiskMoveProgress {
   readonly isBrokerReachable: boolean
 }
 
-/** The log directories of one broker. It needs Describe and Alter on the cluster; cordons need AlterConfigs. */
+/** Manages the log directories of one broker. Needs Describe and Alter on the cluster, and AlterConfigs for cordons. */
 export class BrokerDisks {
   private readonly admin: Client['admin']
   private readonly broker: number
@@ -39,7 +39,10 @@ export class BrokerDisks {
     return this.admin.logDirs.describe([this.broker])
   }
 
-  /** Closes a directory to new replicas, or opens it. Resolves when the broker shows the change. Other cordons stay, also those of its file. */
+  /**
+   * Cordons or uncordons a directory, and resolves when the broker reports the change. Other cordons are kept,
+   * including those in the broker's properties file.
+   */
   async setCordon(path: string, { cordoned }: { readonly cordoned: boolean }): Promise<void> {
     const deadline = performance.now() + CORDON_TIMEOUT_MS
     for (;;) {
@@ -60,7 +63,9 @@ export class BrokerDisks {
     }
   }
 
-  /** The cordoned paths. For a drained broker: `*`, and the paths that stay cordoned if the drain is cancelled. */
+  /**
+   * Returns the cordoned paths. A drained broker has `*` plus the paths that stay cordoned if the drain is cancelled.
+   */
   private async cordons(disks: readonly LogDir[]): Promise<readonly string[]> {
     const resource = { type: 'broker', name: String(this.broker) } as const
     const [entries] = await this.admin.configs.describe([resource], { synonyms: true, documentation: false })
@@ -114,7 +119,7 @@ export class BrokerDisks {
           `Do not remove the disk. To resume: millrace disk drain ${this.broker} ${path}`,
         )
       if (findDisk(disks, path).replicas.length === 0) return moved
-      // What is left are copies on their way here, which the broker gives up.
+      // With nothing left to move, only incoming copies remain. Wait for the broker to abandon them.
       await (moves.length === 0 ? sleep(POLL_INTERVAL_MS) : this.move(moves, report))
       moved = moved.concat(moves)
     }
@@ -140,7 +145,7 @@ export class BrokerDisks {
     )
   }
 
-  /** A stalled directory lists no replicas, so it is waited for, too. */
+  /** Waits until the broker responds and no directory is stalled, because a stalled directory lists no replicas. */
   private async awaitBroker(waiting: () => void): Promise<readonly LogDir[]> {
     const deadline = performance.now() + UNREACHABLE_TIMEOUT_MS
     for (;;) {
@@ -167,7 +172,7 @@ export function findDisk(disks: readonly LogDir[], path: string): LogDir {
   )
 }
 
-/** The move of one replica. Throws the reason if the broker would refuse it. */
+/** Plans the move of one replica to another directory. Throws if the broker would refuse it. */
 export function planDiskMove(disks: readonly LogDir[], { topic, partition }: TopicPartition, path: string): DiskMove {
   const target = requireOnline(findDisk(disks, path))
   const { broker } = target
@@ -198,7 +203,7 @@ export function planDiskDrain(disks: readonly LogDir[], path: string): readonly 
       replicas: disk.replicas.length,
     }))
   const fix = `Add or uncordon a disk, or move partitions to other brokers with: millrace cluster drain ${broker}`
-  // A drained broker has no open directory, and needs none.
+  // An empty directory needs no target. This matters on a drained broker, where every directory is cordoned.
   if (disks.length === 1 || (targets.length === 0 && source.replicas.length > 0))
     throw refusal(`Broker ${broker} has no other log directory that takes replicas.`, fix)
   const replicas = source.replicas.filter(({ moving }) => !moving).sort((a, b) => b.bytes - a.bytes)
@@ -219,7 +224,10 @@ export function planDiskDrain(disks: readonly LogDir[], path: string): readonly 
 
 type Locations = ReadonlyMap<string, { readonly path: string; readonly bytes: number }>
 
-/** Returns a check that throws if no copy of the broker changes for long. All count, because a move may be queued behind others. */
+/**
+ * Returns a check that throws if the broker's disk moves stall for too long. Progress of any move counts, because ours
+ * may be queued behind others.
+ */
 function progressCheck(): (open: readonly DiskMove[], copies: Locations) => void {
   let last = { state: '', sinceMs: 0 }
   return (open, copies) => {

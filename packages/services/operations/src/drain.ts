@@ -4,14 +4,14 @@ import { type Plan, planDrain, type StuckReplica } from './plan.ts'
 
 const MAX_POLLS = 3
 
-/** The plan that empties a broker. Throws the reason if a replica can't go anywhere. */
+/** Plans the moves that empty a broker. Throws if a replica has nowhere to go. */
 export function planDrainOrThrow(view: ClusterView, id: number): Plan {
   const plan = planDrain(id, view.brokers, view.partitions)
   rejectStuck(view, id, plan)
   return plan
 }
 
-/** Throws the reason if the plan leaves replicas on a broker that is to be emptied. */
+/** Throws if the plan leaves replicas on the broker that is being drained. */
 export function rejectStuck(view: ClusterView, id: number, { stuck }: Plan): void {
   if (!view.brokers.some((other) => other.id !== id && other.isRunning && other.isOpen))
     throw new MillraceError('REQUEST_REFUSED', `No other broker can take the partitions of broker ${id}.`, {
@@ -21,7 +21,7 @@ export function rejectStuck(view: ClusterView, id: number, { stuck }: Plan): voi
   rejectLeaderless(view, id)
 }
 
-/** What an operator must know before a drain, although it does not prevent it. */
+/** Returns warnings for the operator that do not block the drain. */
 export function drainWarnings({ brokers }: Pick<ClusterView, 'brokers'>, { moves }: Plan): readonly string[] {
   const planner = new ReplicaPlanner(brokers, [])
   const { length } = moves.filter(({ replicas, to }) => planner.rackPairs(to) > planner.rackPairs(replicas))
@@ -31,7 +31,10 @@ export function drainWarnings({ brokers }: Pick<ClusterView, 'brokers'>, { moves
   ]
 }
 
-/** Nothing is copied without a leader, and a stopped broker may have the only complete replica. */
+/**
+ * Refuses to drain a stopped broker with leaderless partitions. They cannot be copied, and it may have their only
+ * complete replica.
+ */
 function rejectLeaderless({ brokers, topics }: ClusterView, id: number): void {
   if (brokers.some((one) => one.id === id && one.isRunning)) return
   const offline = topics.filter(({ partitions }) =>
@@ -46,8 +49,8 @@ function rejectLeaderless({ brokers, topics }: ClusterView, id: number): void {
 }
 
 /**
- * Throws if the broker may have partitions of topics that the user may not see. They would stay there, and their records would be lost with the broker. Of a broker that
- * does not respond nobody knows them, so then no topic may be hidden.
+ * Throws if the broker may host topics that the user cannot see. The drain would miss them, and their records would be
+ * lost with the broker. If the broker does not respond, the user must be able to see every topic.
  */
 export async function rejectHidden(client: AdminClient, view: ClusterView, id: number): Promise<void> {
   let { topics, logDirs } = view
@@ -60,7 +63,7 @@ export async function rejectHidden(client: AdminClient, view: ClusterView, id: n
           fix: "Use a user with Describe on all topics, or grant it: millrace acl add --topic '*' --user NAME --allow describe",
         },
       )
-    // Topics that are being created or deleted are not yet known to every broker.
+    // Wait and retry, because brokers briefly disagree about topics that are being created or deleted.
     await pause(client, METADATA_DELAY_MS)
     ;({ topics, logDirs } = await viewCluster(client.admin))
   }

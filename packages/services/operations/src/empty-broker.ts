@@ -20,8 +20,8 @@ export interface DrainOptions extends Pick<FinishOptions, 'waiting'> {
 }
 
 /**
- * Cordons a broker and moves its replicas. Unless it is stopped, it resolves only when the broker actually has none. Other clients may
- * create topics and start or cancel moves meanwhile, so each round plans from the cluster as it is then.
+ * Cordons a broker and moves its replicas away. Resolves when the broker is empty or `stop` is aborted. Each round
+ * plans from fresh metadata, because other clients may create topics and start or cancel moves meanwhile.
  */
 export async function emptyBroker(client: AdminClient, options: DrainOptions): Promise<void> {
   const { id, mover, stop, approved, planned } = options
@@ -35,7 +35,7 @@ export async function emptyBroker(client: AdminClient, options: DrainOptions): P
     if (stop.aborted) return
     await checkCordon()
     const left = replicasOn(view, id)
-    // A single view may come from a broker that has not yet learned of a replica from just before the cordon.
+    // Require two empty views in a row. One view may be stale, and miss a replica assigned just before the cordon.
     if (left.length === 0 && before === 0) return rejectHidden(client, view, id)
     idleRounds = left.length < before ? 0 : idleRounds + 1
     if (idleRounds === MAX_IDLE_ROUNDS) throw notEmpty(id, left)
@@ -54,7 +54,9 @@ export async function checkEmpty({ admin }: AdminClient, id: number): Promise<vo
   if (left.length > 0) throw notEmpty(id, left)
 }
 
-/** The partitions that are on a broker according to the metadata, the controller or the broker itself, wherever they should be. */
+/**
+ * Returns the partitions that are currently on a broker according to the metadata, the controller or the broker itself.
+ */
 function replicasOn({ topics, moving, logDirs }: ClusterView, id: number): readonly string[] {
   const assigned = topics.flatMap(({ name: topic, partitions }) =>
     partitions.filter(({ replicas }) => replicas.includes(id)).map(({ partition }) => ({ topic, partition })),
@@ -64,7 +66,9 @@ function replicasOn({ topics, moving, logDirs }: ClusterView, id: number): reado
   return [...new Set([...assigned, ...moved, ...stored].map(partitionName))]
 }
 
-/** Returns a check that throws once a cordon that it has seen is gone. Kafka before 4.3 never reports one. */
+/**
+ * Returns a check that throws if the broker was seen cordoned and no longer is. Kafka before 4.3 never reports cordons.
+ */
 function cordonCheck(client: AdminClient, id: number): () => Promise<void> {
   let wasCordoned = false
   return async () => {
@@ -81,7 +85,9 @@ function cordonCheck(client: AdminClient, id: number): () => Promise<void> {
   }
 }
 
-/** A move to the drained broker that waits for a stopped broker would keep its new replica there indefinitely. */
+/**
+ * Cancels moves onto the drained broker that wait for a stopped broker. They would keep a replica there indefinitely.
+ */
 async function cancelStalled(client: AdminClient, { moving }: ClusterView, { id, mover }: DrainOptions): Promise<void> {
   const stalled = new Set(
     moving

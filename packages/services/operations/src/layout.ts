@@ -14,7 +14,7 @@ export interface PlannedBroker {
   readonly id: number
   readonly rack: string | null
   readonly isRunning: boolean
-  /** Whether the broker gets new replicas. */
+  /** Whether the broker accepts new replicas. */
   readonly isOpen: boolean
 }
 
@@ -46,7 +46,7 @@ export class PartitionSlot {
 
 /** Partitions by topic. */
 export class PartitionSet {
-  /** Most topics have few partitions on a broker, and arrays of them are made much faster than sets. */
+  /** Uses arrays, which are much faster to create than sets, because most topics have few partitions on a broker. */
   readonly byTopic = new Map<string, PartitionSlot[]>()
   size = 0
 
@@ -94,13 +94,13 @@ export class BrokerSlot {
   }
 }
 
-/** The assignment of all partitions while it is being planned, and what each broker has in it. */
+/** The working copy of the replica assignment during planning, indexed by partition and by broker. */
 export class Layout {
   readonly partitions: readonly PartitionSlot[]
-  /** The brokers that get new replicas. */
+  /** The brokers that accept new replicas. */
   readonly open: readonly BrokerSlot[]
   readonly planner: ReplicaPlanner<BrokerSlot>
-  /** How often the assignment was changed. */
+  /** The number of changes made to the assignment. */
   changes = 0
   private readonly brokers = new Map<number, BrokerSlot>()
 
@@ -125,12 +125,12 @@ export class Layout {
     return this.brokers.get(id)?.replicas.size ?? 0
   }
 
-  /** In the order of their ids. */
+  /** Returns the load of each broker, sorted by broker ID. */
   loads(): readonly BrokerLoad[] {
     return [...this.brokers.values()].map(({ load }) => load).toSorted((a, b) => a.id - b.id)
   }
 
-  /** Gives a partition other replicas. */
+  /** Replaces the replicas of a partition. */
   assign(partition: PartitionSlot, replicas: readonly number[]): void {
     this.changes++
     this.take(partition)
@@ -138,18 +138,18 @@ export class Layout {
     this.put(partition)
   }
 
-  /** Puts a replica on another broker. If it was the preferred leader, the new one is. */
+  /** Moves a replica to another broker. It keeps its position in the list, so a preferred leader stays preferred. */
   move(partition: PartitionSlot, from: number, to: number): void {
     const replicas = partition.replicas.map((id) => (id === from ? to : id))
     this.assign(partition, replicas)
   }
 
-  /** Makes the broker of a replica the preferred leader. */
+  /** Makes `broker`, which must hold a replica, the preferred leader. */
   lead(partition: PartitionSlot, broker: number): void {
     this.assign(partition, [broker, ...partition.replicas.filter((id) => id !== broker)])
   }
 
-  /** Whether a replica can move, and no rack gets more replicas of the partition than the old one had. */
+  /** Whether a replica can move between these brokers without worsening the partition's spread across racks. */
   mayMove(partition: PartitionSlot, from: number, to: number): boolean {
     return (
       !partition.replicas.includes(to) &&
@@ -158,7 +158,10 @@ export class Layout {
     )
   }
 
-  /** Whether all brokers of a partition run, apart from the one that it leaves. A move completes only when all its replicas are in sync. */
+  /**
+   * Whether all of a partition's brokers except `without` are running. A move completes only when all its replicas are
+   * in sync.
+   */
   canFinish({ replicas }: PartitionSlot, without?: number): boolean {
     return replicas.every((id) => id === without || this.isRunning(id))
   }

@@ -1,9 +1,9 @@
 import type { PlannedMove } from './plan.ts'
 
-/** The maximum that a broker receives at once, so that little is unfinished when the command is stopped. */
+/** The most replicas that a broker receives at once, so that stopping the command leaves little unfinished. */
 const GROUP_REPLICAS = 10
 const GROUP_BYTES = 1e9
-/** Partitions that only change their preferred leader. */
+/** The batch size for partitions that only change their preferred leader. */
 const GROUP_LEADERS = 200
 
 /** Divides moves into groups that are made one after the other. Each group uses as many brokers as possible. */

@@ -16,18 +16,20 @@ import type { MoveProgress } from './progress.ts'
 import { type MovingPartition, MoveThrottle, removeStaleThrottle } from './throttle.ts'
 import { filterUnchanged } from './unchanged.ts'
 
-/** What a `Mover` works with. */
 export interface MoverDeps {
   readonly client: AdminClient
   readonly throttle: MoveThrottle
   readonly progress: Pick<MoveProgress, 'expect' | 'moved' | 'isDue' | 'show'>
-  /** Aborted when no further moves shall begin. */
+  /** Once this signal is aborted, no further moves are started. */
   readonly stop: AbortSignal
-  /** Prints what an operator has to know. */
+  /** Prints a warning for the operator. */
   warn(text: string): void
 }
 
-/** Runs `work` with a throttle in bytes per second and broker, which is removed at the end. Null: no limit. */
+/**
+ * Runs `work` with a `Mover`, and removes its throttle afterwards. `bytesPerSecond` is per broker, or null for no
+ * limit.
+ */
 export async function withMover(
   { bytesPerSecond, ...parts }: Omit<MoverDeps, 'throttle'> & { readonly bytesPerSecond: number | null },
   work: (mover: Mover) => Promise<void>,
@@ -55,7 +57,10 @@ export class Mover {
     this.deps = deps
   }
 
-  /** Makes the planned moves, and returns those that were skipped or have not arrived. Returns after the current group when it is stopped. */
+  /**
+   * Carries out the moves, and returns those that were skipped or missed their target. If stopped, finishes the current
+   * group first.
+   */
   async run(moves: readonly PlannedMove[], beforeGroup?: () => Promise<void>): Promise<readonly PlannedMove[]> {
     const { client, progress, stop, throttle } = this.deps
     progress.expect(moves.length, totalCopiedBytes(moves))
@@ -79,7 +84,7 @@ export class Mover {
     return missed
   }
 
-  /** Carries out a balance plan and elects the preferred leaders. Throws if a partition that still exists has not arrived. */
+  /** Carries out a balance plan and elects the preferred leaders. Throws if an existing partition missed its target. */
   async balance(moves: readonly PlannedMove[]): Promise<void> {
     const missed = await this.run(moves)
     if (this.deps.stop.aborted) return
@@ -108,7 +113,7 @@ export class Mover {
     this.warned.add(text)
   }
 
-  /** A target may have stopped or been cordoned since the plan was made, and not every controller refuses such a move. */
+  /** Drops moves whose target broker has stopped or been cordoned since planning. Not every controller refuses them. */
   private async withOpenTargets(moves: readonly PlannedMove[]): Promise<readonly PlannedMove[]> {
     const targets = [...new Set(moves.flatMap(addedBy))]
     const cordoned = await cordonStates(this.deps.client, targets)
@@ -120,10 +125,10 @@ export class Mover {
     return moves.filter((move) => !addedBy(move).some((id) => closed.includes(id)))
   }
 
-  /** Waits for moves in progress, and returns those that have arrived. */
+  /** Waits for moves in progress, and returns those that reached their target. */
   private async finish(moves: readonly PlannedMove[]): Promise<readonly PlannedMove[]> {
     const { throttle } = this.deps
-    // Until the moves had begun, another command could take their throttle for a leftover.
+    // Apply the throttle again: before the moves began, another command may have removed it as a leftover.
     await throttle.apply(copies(moves))
     const missed = new Set((await this.awaitEnd(moves)).map(partitionName))
     await throttle.releaseFinished()
@@ -138,7 +143,7 @@ export class Mover {
     progress.moved(arrived.length, totalCopiedBytes(arrived))
   }
 
-  /** Makes preferred replicas the leaders, where they are in sync. The controller does the others later. */
+  /** Elects the preferred leaders that are in sync. The controller elects the rest later. */
   private async elect(partitions?: readonly TopicPartition[]): Promise<void> {
     const { admin } = this.deps.client
     await admin
@@ -150,7 +155,7 @@ export class Mover {
       .catch(succeededItems)
   }
 
-  /** Requests the moves. One that the controller refuses is reported, and does not hold up the others. */
+  /** Starts the moves. A move that the controller refuses is reported, and does not block the others. */
   async begin(group: readonly PlannedMove[]): Promise<void> {
     const { admin } = this.deps.client
     const begun = [...Map.groupBy(group, ({ topic }) => topic)].map(([topic, moves]) =>
@@ -182,7 +187,7 @@ export class Mover {
     })
   }
 
-  /** What the moves have copied so far, those that have ended included. */
+  /** Returns the bytes copied so far, including those of finished moves. */
   private async copiedBytes(copying: readonly MovingPartition[], running: readonly number[]): Promise<number> {
     const targets = running.filter((id) => copying.some(({ added }) => added.includes(id)))
     const logDirs = await describeLogDirs(this.deps.client.admin, targets)
@@ -192,7 +197,7 @@ export class Mover {
       .reduce((sum, { bytes }) => sum + bytes, 0)
   }
 
-  /** A move waits for a broker that has stopped, however long that takes. */
+  /** Warns about stopped target brokers, because a move waits for them indefinitely. */
   private warnOfStopped(moving: readonly Reassignment[], running: readonly number[]): void {
     const targets = moving.flatMap(({ replicas, removing }) => replicas.filter((id) => !removing.includes(id)))
     for (const id of targets)
@@ -205,7 +210,7 @@ function addedBy({ replicas, to }: PlannedMove): readonly number[] {
   return to.filter((id) => !replicas.includes(id))
 }
 
-/** Those of the moves that copy records. */
+/** Returns the moves that have to copy data. */
 function copies(moves: readonly PlannedMove[]): readonly MovingPartition[] {
   return moves
     .map((move) => ({ topic: move.topic, partition: move.partition, sources: move.replicas, added: addedBy(move) }))

@@ -4,7 +4,7 @@ import { type AdminClient, describePartitions, LONG_TIMEOUT, pause, plannedMove 
 
 const FIRST_POLL_MS = 50
 const SLOWEST_POLL_MS = 500
-/** The pauses in which a broker's metadata may catch up with a move that the controller has completed. */
+/** The retry delays while a broker's metadata catches up with a move that the controller has completed. */
 const ARRIVAL_PAUSES_MS = [50, 150, 300, 500, 1_000, 1_000, 2_000]
 
 /** Where the replicas of a partition should be. */
@@ -14,13 +14,13 @@ export interface MoveTarget extends TopicPartition {
 
 /** A move that has ended without reaching its target. */
 export interface MissedMove extends MoveTarget {
-  /** Where the replicas are; null if the topic was deleted. */
+  /** The partition's current replicas, or null if the topic was deleted. */
   readonly actual: readonly number[] | null
 }
 
 /**
- * Waits until these moves are no longer in progress, and returns those that have not arrived: a move also ends when another client cancels
- * or replaces it. After each poll it calls `watch` with those in progress.
+ * Waits for the moves to end, and returns those that missed their target, as when another client cancels or replaces
+ * them. After each poll, calls `watch` with the moves still in progress.
  */
 export async function awaitMoves(
   client: AdminClient,
@@ -41,7 +41,7 @@ export async function awaitMoves(
 
 async function missedMoves(client: AdminClient, moves: readonly MoveTarget[]): Promise<readonly MissedMove[]> {
   let partitions = await describePartitions(client.admin, moves)
-  // Metadata also lists the replicas that are being added, so only the ISR shows at once that they have the records.
+  // The replica list includes replicas that are still being added, so only the ISR proves that they have the records.
   const isUnconfirmed = (move: MoveTarget): boolean => {
     const found = partitions.get(partitionName(move))
     return found === undefined || !isSameSet(found.replicas, move.to) || !isSameSet(found.isr, move.to)

@@ -1,6 +1,6 @@
 import type { Admin, NewOffset, StartPosition, TopicPartition } from '@millrace/client'
 
-/** Where a group continues in a partition after a reset. `offset` is from `start` to `end`. */
+/** A group's position in a partition after a reset. `offset` lies between `start` and `end`. */
 export interface PlannedOffset extends NewOffset {
   readonly start: number
   readonly end: number
@@ -8,7 +8,10 @@ export interface PlannedOffset extends NewOffset {
   readonly wanted: number | null
 }
 
-/** Finds the offsets for a reset, and changes nothing. `to` is one position, or an offset for each partition. Null for a partition without a leader. */
+/**
+ * Computes the offsets for a reset without committing them. `to` is one position for all partitions, or an offset for
+ * each. The result is null for a partition without a leader.
+ */
 export async function planOffsets(
   admin: Admin,
   partitions: readonly TopicPartition[],
@@ -16,7 +19,8 @@ export async function planOffsets(
 ): Promise<readonly (PlannedOffset | null)[]> {
   const atTime = async (): Promise<readonly (number | null)[]> =>
     typeof to === 'object' && 'timestamp' in to ? admin.partitionOffsets(partitions, to) : []
-  // Null means either no such record or no leader. It is trusted only if it is returned both before and after a leader has responded.
+  // A timestamp lookup returns null both for "no such record" and for "no leader". Trust null only if it is returned
+  // before and after a response from the leader.
   const found = await atTime()
   const [starts, ends] = await Promise.all([
     admin.partitionOffsets(partitions, 'earliest'),

@@ -13,13 +13,13 @@ import type { PlannedMove } from './plan.ts'
 import { removeStaleThrottle } from './throttle.ts'
 
 export interface FinishOptions {
-  /** Only the moves of partitions with an old or new replica on this broker. */
+  /** Restricts the wait to partitions with an old or new replica on this broker. */
   readonly broker?: number | undefined
-  /** Called before there is something to wait for. */
+  /** Called with the moves in progress before waiting for them. */
   readonly waiting?: (moves: readonly OngoingMove[]) => void
 }
 
-/** Completes the reassignments in progress, so that new ones can be planned, and returns the cluster as it is then. */
+/** Completes the reassignments in progress, so that new ones can be planned. Returns a fresh view of the cluster. */
 export async function finishOngoing(
   { admin }: AdminClient,
   mover: Mover,
@@ -36,7 +36,10 @@ export async function finishOngoing(
   return viewCluster(admin)
 }
 
-/** After an unclean election a move may wait for its stopped old replicas although its target is in sync. Requesting it again ends it. */
+/**
+ * Finds moves that are stuck after an unclean election: the target is in sync, but they wait for stopped old replicas.
+ * Resubmitting such a move completes it.
+ */
 function heldAfterElection({ topics }: ClusterView, moves: readonly OngoingMove[]): readonly OngoingMove[] {
   const byName = new Map(topics.map(({ name, partitions }) => [name, partitions]))
   return moves.filter(({ topic, partition, to }) => {
@@ -46,20 +49,20 @@ function heldAfterElection({ topics }: ClusterView, moves: readonly OngoingMove[
 }
 
 /**
- * Cancels those of the moves in progress that are `meant`, so that their partitions stay where they were, and removes the throttle that commands have set for them. Calls `cancelled` after
- * each, and returns how many there were.
+ * Cancels the moves in progress that `meant` selects, and removes the throttle that commands set for them. Their
+ * partitions keep the old replicas. Calls `cancelled` for each move, and returns the count.
  */
 export async function cancelMoves(
   { admin }: AdminClient,
   meant: (move: PlannedMove) => boolean,
   cancelled: (move: PlannedMove) => void = () => undefined,
 ): Promise<number> {
-  // Their sizes do not matter, and a broker that has just stopped would not report them.
+  // Do not look up partition sizes: they are not needed, and a broker that has just stopped would not report them.
   const moves = (await admin.reassignments(undefined, LONG_TIMEOUT)).map((one) => plannedMove(one, null)).filter(meant)
   for (const move of moves) {
     const { topic, partition } = move
     await admin.reassign(topic, [{ partition, replicas: null }], LONG_TIMEOUT).catch((error: unknown) => {
-      // It has completed meanwhile.
+      // The move may have completed in the meantime.
       if (!(error instanceof KafkaError && error.code === ErrorCode.NO_REASSIGNMENT_IN_PROGRESS)) throw error
     })
     cancelled(move)

@@ -38,8 +38,8 @@ export interface Plan {
 }
 
 /**
- * Plans the moves after which each open broker has its fair share of replicas, leaders and bytes. Replication factors stay, and no partition has
- * more replicas in one rack than before. Brokers that are not registered any more lose their replicas. A second plan for the result has no moves.
+ * Plans moves that balance replicas, leaders and bytes across the open brokers, and empties unregistered brokers.
+ * Replication factors are kept, and rack spread never gets worse. Planning again from the result yields no moves.
  */
 export function planBalance(brokers: readonly PlannedBroker[], partitions: readonly PlannedPartition[]): Plan {
   return runSteps(balanceSteps(brokers, partitions))
@@ -61,9 +61,10 @@ export function* balanceSteps(brokers: readonly PlannedBroker[], partitions: rea
 }
 
 /**
- * Plans the moves after which a broker has no replicas. No replica of another running broker moves. If the drained broker is down, its
- * partitions also leave the other brokers that are down: a move completes only when its whole target is in sync, so two lost brokers
- * would wait for each other.
+ * Plans the moves that empty a broker. Replicas on other running brokers stay where they are.
+ *
+ * If the drained broker is down, its partitions also leave any other broker that is down. A move completes only when
+ * all target replicas are in sync, so the drains of two lost brokers would otherwise block each other.
  */
 export function planDrain(
   drained: number,
@@ -94,7 +95,7 @@ export function* drainSteps(
 
 type IsLeaving = (broker: number) => boolean
 
-/** Moves the replicas of brokers that go, those of the largest partitions first. Returns those that can't move. */
+/** Moves replicas off the leaving brokers, largest partitions first. Returns the replicas that cannot move. */
 function* vacate(
   layout: Layout,
   partitions: readonly PartitionSlot[],
@@ -110,12 +111,15 @@ function* vacate(
   return stuck
 }
 
-/** Moves the replicas of one partition. If a broker can't be left, the partition stays as it is, and the broker is returned. */
+/**
+ * Moves one partition off the leaving brokers. If that is impossible, changes nothing and returns the broker on which
+ * it is stuck.
+ */
 function stuckOn(layout: Layout, partition: PartitionSlot, isLeaving: IsLeaving): number | null {
   const before = partition.replicas
   const leaving = before.filter(isLeaving)
   if (leaving.length === 0) return null
-  // One of the present brokers must have the records.
+  // At least one current replica must be running, as the source of the copy.
   const canMove =
     before.every((id) => isLeaving(id) || layout.isRunning(id)) && before.some((id) => layout.isRunning(id))
   const after = canMove ? layout.planner.replace(before, leaving, byLoad(partition)) : null
@@ -125,7 +129,7 @@ function stuckOn(layout: Layout, partition: PartitionSlot, isLeaving: IsLeaving)
   return null
 }
 
-/** Moves replicas that share a rack with another one of their partition to a rack with fewer. */
+/** Where replicas of a partition share a rack, moves them to racks that hold fewer of its replicas. */
 function spreadOverRacks(layout: Layout): Steps {
   return inSteps(layout.partitions, (partition) => {
     for (const id of partition.replicas) {
@@ -138,7 +142,7 @@ function spreadOverRacks(layout: Layout): Steps {
 function assignLeader(layout: Layout, partition: PartitionSlot): void {
   const [first] = layout.open
     .filter(({ id }) => partition.replicas.includes(id))
-    // The partition counts for its present leader.
+    // Exclude this partition from the counts, or its current leader would be at a disadvantage.
     .toSorted((a, b) => leadersWithout(a, partition) - leadersWithout(b, partition))
   if (first !== undefined) layout.lead(partition, first.id)
 }

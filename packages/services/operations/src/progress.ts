@@ -6,10 +6,10 @@ export class MoveProgress {
   private readonly createdMs = performance.now()
   private timestampMs = this.createdMs
   private readonly done = { partitions: 0, bytes: 0 }
-  /** What the group of moves in progress has done so far. */
+  /** The progress of the current group of moves. */
   private running = { partitions: 0, bytes: 0 }
 
-  /** The brokers are asked for the moves in progress every `intervalMs`. */
+  /** `intervalMs` is how often the brokers are polled for progress. */
   constructor(intervalMs: number) {
     this.intervalMs = intervalMs
   }
@@ -26,7 +26,7 @@ export class MoveProgress {
     return Math.round((1_000 * this.bytes) / Math.max(1, performance.now() - this.createdMs))
   }
 
-  /** At the rate so far; null until something has been copied. */
+  /** The estimated remaining time at the average rate so far, or null until something has been copied. */
   get secondsLeft(): number | null {
     const { bytes, totalBytes } = this
     return bytes === 0 ? null : Math.ceil(((performance.now() - this.createdMs) * (totalBytes - bytes)) / bytes / 1_000)
@@ -37,7 +37,7 @@ export class MoveProgress {
     return performance.now() - this.timestampMs >= this.intervalMs
   }
 
-  /** Adds work that was planned. */
+  /** Adds planned work to the totals. */
   expect(partitions: number, bytes: number): void {
     this.totalPartitions += partitions
     this.totalBytes += bytes
@@ -50,7 +50,7 @@ export class MoveProgress {
     this.running = { partitions: 0, bytes: 0 }
   }
 
-  /** Counts what the group of moves in progress has done so far. */
+  /** Records the progress of the current group of moves. */
   show(running: { readonly partitions: number; readonly bytes: number }): void {
     this.timestampMs = performance.now()
     this.running = running

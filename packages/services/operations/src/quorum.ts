@@ -2,11 +2,11 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { formatAddress, ErrorCode, MillraceError } from '@millrace/base'
 import { type Admin, KafkaError, type QuorumDescription } from '@millrace/client'
 
-/** The controllers that elect the active one and store the metadata. */
+/** The state of the controller quorum. */
 export interface QuorumStatus {
   readonly activeId: number
   readonly voters: readonly number[]
-  /** Voters from which the active controller hears nothing. */
+  /** The voters that have not fetched from the active controller recently. */
   readonly silent: readonly number[]
 }
 
@@ -14,23 +14,26 @@ export interface QuorumStatus {
 export interface QuorumMember {
   readonly id: number
   readonly role: 'leader' | 'voter' | 'observer'
-  /** In entries of the metadata log; null if unknown. */
+  /** How many metadata log entries the member is behind, or null if unknown. */
   readonly lag: number | null
   readonly lastFetch: number
-  /** Null for a broker: in Kafka the brokers observe, too, but only controllers have addresses. */
+  /** The controller's address. Null for a broker, which Kafka lists as an observer without an address. */
   readonly address: string | null
   readonly directoryId: string
-  /** Since its last fetch, by the clock of the active controller. Infinity if there was none; null if the brokers are too old to report times. */
+  /**
+   * The time since the member's last fetch, by the active controller's clock. Infinity if it never fetched, or null if
+   * the brokers are too old to report it.
+   */
   readonly idleMs: number | null
 }
 
-/** Running voters fetch from the active controller several times a second. */
+/** A voter is unresponsive after this long without a fetch. Healthy voters fetch several times a second. */
 const UNRESPONSIVE_MS = 3_000
 const RETRY_MS = 1_000
 
 /**
- * Asks the active controller for the voters. A new one may not have heard from all, so it is asked twice before a voter counts as silent. Null if the brokers
- * know no voters, as those of Kafka with ZooKeeper.
+ * Reads the quorum's status, or null if there are no voters, as in Kafka with ZooKeeper. Queries twice before reporting
+ * a voter as silent, because a newly elected controller may not have heard from it yet.
  */
 export async function readQuorumStatus(admin: Admin): Promise<QuorumStatus | null> {
   try {
@@ -61,12 +64,12 @@ export function quorumMembers({ leaderId, voters, observers, nodes }: QuorumDesc
   })
 }
 
-/** Whether the active controller hears nothing from the member. */
+/** Whether the member has not fetched from the active controller recently. */
 export function isUnresponsive({ idleMs }: QuorumMember): boolean {
   return (idleMs ?? 0) > UNRESPONSIVE_MS
 }
 
-/** The votes according to one response of the active controller. */
+/** Derives the quorum's status from one DescribeQuorum response. */
 export function toQuorumStatus(quorum: QuorumDescription): QuorumStatus {
   const voters = quorumMembers(quorum).filter(({ role }) => role !== 'observer')
   const ids = (members: readonly QuorumMember[]): readonly number[] => members.map(({ id }) => id)
@@ -79,13 +82,16 @@ export function toleratedFailures({ voters, silent }: QuorumStatus): number {
   return voters.length - silent.length - needed
 }
 
-/** `1 more may fail`, `none may fail`. */
+/** Describes how many voter failures the quorum tolerates, such as `1 more may fail` or `none may fail`. */
 export function toleranceText(votes: QuorumStatus): string {
   const spares = toleratedFailures(votes)
   return spares <= 0 ? 'none may fail' : `${spares}${votes.silent.length > 0 ? ' more' : ''} may fail`
 }
 
-/** Whether a drained node may be stopped, and what the operator must know before. A controller still counts as a voter when it has stopped. */
+/**
+ * Returns whether a drained node is safe to stop, with advice for the operator. A stopped controller still counts as a
+ * voter.
+ */
 export function stopAdvice(
   votes: QuorumStatus | null,
   id: number,
@@ -98,7 +104,9 @@ export function stopAdvice(
   return { mayStop, warning }
 }
 
-/** The votes that remain after a node is removed; null if it is not a voter. Throws if the others would have no majority without it. */
+/**
+ * Returns the quorum after removing a node, or null if the node is not a voter. Throws if the majority would be lost.
+ */
 export function quorumWithout(votes: QuorumStatus | null, id: number): QuorumStatus | null {
   if (votes?.voters.includes(id) !== true) return null
   const voters = votes.voters.filter((voter) => voter !== id)

@@ -3,13 +3,13 @@ import type { SchemaType } from '@millrace/registry'
 
 const EXTENSIONS: Readonly<Record<string, SchemaType>> = { '.avsc': 'AVRO', '.proto': 'PROTOBUF', '.json': 'JSON' }
 
-/** Types that a JSON schema cannot have. */
+/** The values of `type` that occur in Avro but not in JSON Schema. */
 const AVRO_TYPES: ReadonlySet<unknown> = new Set(['record', 'error', 'enum', 'fixed'])
 
 /** The type of a schema file; null if its extension is not that of a schema. */
 export function inferSchemaType(path: string, schema = ''): SchemaType | null {
   const type = EXTENSIONS[extname(path).toLowerCase()] ?? null
-  // Many keep Avro schemas in .json files.
+  // Avro schemas are often kept in .json files, so check the content.
   return type === 'JSON' && isAvro(schema) ? 'AVRO' : type
 }
 

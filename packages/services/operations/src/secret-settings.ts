@@ -3,7 +3,7 @@ const PUBLIC_KEY =
 const SECRET_KEY =
   /(?:password|passphrase|secret|(?:secret|access|account|keystore|private|api)[._-]?key|jaas\.config|token|credentials|user\.info)$/i
 const SECRET_VALUES = [
-  // Digits before a separator are a port.
+  // Matches `://user:password@`. Digits followed by a separator are a port, not a password.
   /:\/\/[^:/?#@\s[]*:(?!\d+[/?,;])[^@\s]+@/,
   /^jdbc:oracle:\w+:[^/@\s]+\/[^@\s]+@/,
   /(?:password|passwd|pwd|secret|token|(?:access|account|api)[_-]?key)=[^&;,\s"']/i,
@@ -13,12 +13,12 @@ const SECRET_VALUES = [
 /** A reference that the worker resolves with a config provider. */
 const REFERENCE = /\$\{[^${}]*\}/g
 
-/** Whether the stored value of a connector's setting may be printed. Any other setting of a plugin may contain a secret. */
+/** Whether a connector setting is known to be safe to print. Any other setting may contain a secret. */
 export function isPublicSetting(key: string): boolean {
   return PUBLIC_KEY.test(key)
 }
 
-/** Whether a value is known to contain a secret itself, and not a reference to one. */
+/** Whether a value is known to contain a literal secret, as opposed to a config provider reference. */
 export function isSecretSetting(key: string, value: string): boolean {
   const literal = value.replaceAll(REFERENCE, ' ')
   return (

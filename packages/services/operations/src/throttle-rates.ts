@@ -4,8 +4,8 @@ import { LONG_TIMEOUT, runningBrokers } from './cluster-view.ts'
 const RATES = ['leader.replication.throttled.rate', 'follower.replication.throttled.rate'] as const
 
 /**
- * A command that sets a rate also sets a marker, in the same request, from which any later command can restore the operator's rate.
- * The marker's name has the data, because brokers store a setting that they do not know, but return only its name.
+ * Matches the marker setting that a command writes in the same request as a rate. Any later command can restore the
+ * operator's rate from it. The data is in the setting's name, because brokers hide the values of unknown settings.
  */
 const MARKER = /^millrace\.moves\.(.+)\.is\.(\d+)\.was\.(\d+|unset)$/
 
@@ -13,7 +13,7 @@ type Changes = Readonly<Record<string, string | null>>
 
 /** The replication rates of one broker, and who has set them. */
 export class BrokerRates {
-  /** The value is null if the broker hides it. */
+  /** The broker's stored settings by name. A value is null if the broker hides it. */
   private readonly stored: ReadonlyMap<string, string | null>
   private readonly markers: readonly RegExpExecArray[]
 
@@ -31,7 +31,10 @@ export class BrokerRates {
     return RATES.some((name) => this.stored.has(name))
   }
 
-  /** The changes that set both rates. An operator's rate that the broker hides stays, because it could not be restored. */
+  /**
+   * Returns the changes that set both rates. Keeps an operator's rate if its value is hidden, because it could not be
+   * restored.
+   */
   limit(bytesPerSecond: number): Changes {
     const changes = { ...this.restore() }
     for (const name of RATES) {
@@ -44,7 +47,7 @@ export class BrokerRates {
     return changes
   }
 
-  /** The changes that undo what commands have set. A rate that an operator has changed since then stays. */
+  /** Returns the changes that undo the rates set by commands. Keeps a rate that an operator has changed since. */
   restore(): Changes {
     const changes: Record<string, string | null> = {}
     for (const [marker, name = '', rate, before = 'unset'] of this.markers) {

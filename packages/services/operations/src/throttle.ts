@@ -14,7 +14,10 @@ const LEADERS = 'leader.replication.throttled.replicas'
 const FOLLOWERS = 'follower.replication.throttled.replicas'
 /** The number of topics per DescribeConfigs request. */
 const TOPICS_PER_REQUEST = 200
-/** Commands write their entries with two leading zeros, as in `007:2`. Brokers read the same number, and an operator's `7:2` is kept apart. */
+/**
+ * Matches the throttled-replica entries that commands write, such as `007:2`. Brokers ignore the two leading zeros,
+ * which distinguish these entries from an operator's `7:2`.
+ */
 const COMMAND_ENTRY = /^00\d+:\d+$/
 
 /** A partition that is being moved. */
@@ -27,8 +30,8 @@ export interface MovingPartition {
 }
 
 /**
- * Limits how many bytes a second each broker sends and receives for the partitions that move, with the settings of Kafka's own tool.
- * Everything that it writes is marked in the cluster, so it removes only what commands have set, also after one was killed.
+ * Throttles the replication of moving partitions, with the same settings as Kafka's reassignment tool. It marks all
+ * that it writes, so cleanup never removes an operator's settings, even after a command was killed.
  */
 export class MoveThrottle {
   private readonly admin: Admin
@@ -90,20 +93,23 @@ export class MoveThrottle {
     })
   }
 
-  /** Stops throttling the covered partitions whose moves have ended. */
+  /** Removes the throttle from partitions whose moves have ended. */
   async releaseFinished(): Promise<void> {
     if (this.topics.size > 0) await removeEndedEntries(this.admin, [...this.topics])
     this.topics.clear()
   }
 
-  /** Call it when the command ends. */
+  /** Removes the throttle. Call this when the command ends. */
   async remove(): Promise<void> {
     await this.releaseFinished()
     await removeStaleThrottle(this.admin)
   }
 }
 
-/** Removes what commands have set for moves that have ended. The rates are restored with the last one, which may be another command's. */
+/**
+ * Removes the throttle entries that commands set for finished moves. Restores the brokers' rates once no command has an
+ * entry left.
+ */
 export async function removeStaleThrottle(admin: Admin): Promise<void> {
   if ((await brokersWhere(admin, ({ isSetByCommand }) => isSetByCommand)).length === 0) return
   const topics = (await admin.listTopics(LONG_TIMEOUT)).map(({ name }) => name)
@@ -141,7 +147,10 @@ interface ReplicaList {
   readonly entries: readonly string[]
 }
 
-/** Applies what `change` returns for each list. A list that the user may not read counts as empty, so only a change to it is refused. */
+/**
+ * Applies `change` to each list of throttled replicas. A list that the user may not read counts as empty, and causes an
+ * error only if it must be changed.
+ */
 async function updateLists(
   admin: Admin,
   topics: readonly string[],

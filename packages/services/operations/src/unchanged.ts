@@ -11,8 +11,8 @@ import {
 import type { PlannedMove } from './plan.ts'
 
 /**
- * The moves whose partitions still have the replicas for which they were planned. A plan may be carried out for hours, and must not undo what others have done since: a
- * replica that was added would be removed again.
+ * Keeps only the moves whose partitions have the same replicas as at planning time. A plan can run for hours, and must
+ * not undo other changes, such as an added replica.
  */
 export async function filterUnchanged(
   client: AdminClient,
@@ -24,7 +24,10 @@ export async function filterUnchanged(
   return unchangedNow(client, moves)
 }
 
-/** A plan replaces a reassignment only if that waits for a stopped broker. It then starts from the old replicas. */
+/**
+ * Checks the moves against the current assignment. A move may replace a running reassignment only if that reassignment
+ * waits for a stopped broker, in which case its old replicas count.
+ */
 async function unchangedNow({ admin }: AdminClient, moves: readonly PlannedMove[]): Promise<readonly PlannedMove[]> {
   const [partitions, reassignments, running] = await Promise.all([
     describePartitions(admin, moves),

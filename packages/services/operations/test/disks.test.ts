@@ -7,7 +7,7 @@ const REPLICA = { topic: 't', partition: 0, bytes: 100, moving: false }
 beforeEach(() => void vi.useFakeTimers({ toFake: ['performance'] }))
 afterEach(() => void vi.useRealTimers())
 
-/** Waits for a move whose copy has these sizes, four minutes apart, and is complete afterwards. */
+/** Runs a disk move against a fake broker that reports each of `sizes` four minutes apart, and then completes. */
 function move(sizes: number[]): Promise<void> {
   const describe = () => {
     vi.advanceTimersByTime(240_000)

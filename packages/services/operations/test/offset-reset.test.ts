@@ -4,7 +4,10 @@ import { planOffsets } from '../src/index.ts'
 
 const PARTITIONS = [{ topic: 'orders', partition: 0 }]
 
-/** A partition with the offsets 10 to 100, whose records are at most as new as timestamp 50, at offset 40. It has no leader during one request. */
+/**
+ * A fake admin for a partition with offsets 10 to 100. Its highest timestamp is 50, at offset 40. It has no leader
+ * during request number `leaderless`.
+ */
 function admin(leaderless = 0): Admin {
   let requests = 0
   const offsetAt = (at: string | { readonly timestamp: number }): number | null =>

@@ -15,7 +15,7 @@ interface Case {
 
 const broker = (id: number, rack: string | null = null): PlannedBroker => ({ id, rack, isRunning: true, isOpen: true })
 
-/** A cluster with random topics, of which the last brokers are new and have nothing. */
+/** Generates a cluster with random topics. Its last brokers are new and empty. */
 function drawn(seed: number, racks: 'racks' | 'no racks'): Case {
   const random = new SeededRandom(`balance ${seed}`)
   const count = 1 + random.below(9)
@@ -57,7 +57,7 @@ function spread(values: readonly number[]): number {
   return Math.max(...values) - Math.min(...values)
 }
 
-/** What holds for every plan. */
+/** Checks the invariants that every plan must satisfy. */
 function checkMoves({ brokers, partitions }: Case, plan: Plan): void {
   const after = moved({ brokers, partitions }, plan).partitions
   for (const [at, { replicas }] of after.entries()) {
@@ -88,7 +88,7 @@ describe('a balance plan', () => {
     const given = drawn(seed, 'no racks')
     const { after } = planBalance(given.brokers, given.partitions)
     expect(spread(after.map(({ replicas }) => replicas))).toBeLessThanOrEqual(1)
-    // A partition with a single replica has no choice of its leader.
+    // Allow more imbalance with single-replica partitions, whose leader cannot be chosen.
     const max = given.partitions.some(({ replicas }) => replicas.length === 1) ? 2 : 1
     expect(spread(after.map(({ leaders }) => leaders))).toBeLessThanOrEqual(max)
   })

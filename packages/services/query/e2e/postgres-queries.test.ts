@@ -1,4 +1,4 @@
-// PostgreSQL judges random queries. `npm run hunt -- sql --minutes 10` tries new seeds.
+// Compares the results of random queries with PostgreSQL's. `npm run hunt -- sql --minutes 10` tries new seeds.
 import { DatabaseSync } from 'node:sqlite'
 import { SeededRandom } from '@millrace/runtime'
 import { HAS_SERVERS, startServer } from '@millrace/test-servers'
@@ -31,7 +31,7 @@ async function judge(postgres: Client, text: string): Promise<Outcome> {
       row.map((cell, at) => cellText(cell !== null && fields[at]?.dataTypeID === NUMERIC_OID ? Number(cell) : cell)),
     )
   } catch (error) {
-    // Class 22 is "data exception". Any other error is a fault of the generator.
+    // SQLSTATE class 22 is "data exception". Any other error is a bug in the query generator.
     if (error instanceof DatabaseError && error.code?.startsWith('22') === true) return 'error'
     throw new Error(text, { cause: error })
   }
@@ -81,13 +81,13 @@ it.skipIf(!HAS_SERVERS)('a query gives the rows that PostgreSQL gives, and fails
     for (let at = 0; at < QUERIES_PER_TABLE; at++) {
       const query = generator.query(table)
       const expected = await judge(postgres, query.postgres)
-      // A query of the topic starts a process, so most go to the engine's rules directly.
+      // `runQuery` starts a process each time, so most queries bypass it and use the engine's rules directly.
       const actual = await outcome(async () =>
         at < 2
           ? (await runQuery(cluster.client, query.ours, { decode: new RecordDecoder() })).rows
           : runInProcess(db, query.ours),
       )
-      // SQL leaves open which operands of `and` and `or` are evaluated.
+      // SQL does not define which operands of `and` and `or` are evaluated, so only one side may hit an error.
       if ([actual, expected].includes('error') && / (?:and|or) /.test(query.ours)) continue
       expect(actual, `seed ${SEED}: ${query.ours}\n${values.join('\n')}\n`).toEqual(expected)
       if (actual === 'error') continue

@@ -1,6 +1,6 @@
 import type { SeededRandom } from '@millrace/runtime'
 
-/** The same SQL for both. PostgreSQL's has the casts and the parentheses around fields that it needs. */
+/** The same SQL in Millrace's and PostgreSQL's dialects. PostgreSQL needs extra casts and parentheses around fields. */
 export interface Sql {
   readonly ours: string
   readonly postgres: string
@@ -16,12 +16,12 @@ function typed(ours: string, type: string): Sql {
   return { ours, postgres: `(${ours})::${type}` }
 }
 
-/** The elements of the list in table `a`, as table `e`. PostgreSQL has another function for it, which rejects `null`. */
+/** Expands a list of table `a` into table `e`. PostgreSQL uses a different function, which rejects `null`. */
 function elements(list: string): Sql {
   return { ours: `json_each(${list}) e`, postgres: "json_array_elements_text((a.value->>'list')::json) e" }
 }
 
-/** The JSON that each field can have. Doubles hold these decimals and their products exactly. */
+/** The possible JSON values of each field. The decimals and their products are exact as doubles. */
 const FIELDS = {
   int: ['0', '1', '-3', '7', '12', '"5"', '"007"'],
   long: ['9007199254740993', '-4611686018427387904', '2'],
@@ -88,7 +88,7 @@ export class QueryGenerator {
     )
   }
 
-  /** The functions that PostgreSQL has under other names. */
+  /** Generates a call of a function that has a different name in PostgreSQL. */
   private renamedCall(): Sql {
     const seconds = sql`1769860800 + 1000003 * ${this.field('int', 'bigint')}`
     const shift = this.pick(['-1 day', '+90 minutes', '-36 hours', '45 seconds'])
@@ -139,7 +139,7 @@ export class QueryGenerator {
     )
   }
 
-  /** The outer table has the name `a`. */
+  /** Generates a subquery, which refers to the outer table as `a`. */
   private subquery(table: string): Sql {
     const [outer, inner] = [typed("a.value->>'int'", 'bigint'), sql`0 + ${this.field('int', 'bigint')}`]
     const list = elements(this.pick(["value->'list'", "a.value->'list'", "value, '$.list'"]))

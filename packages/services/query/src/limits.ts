@@ -2,7 +2,7 @@ import { MillraceError } from '@millrace/base'
 
 const MORE = { time: 'allow more time', bytes: 'allow more bytes', memory: 'select less data in the statement' }
 
-/** A query was stopped, because it needed more than its bounds allow. */
+/** Thrown when a query exceeds one of its resource limits. */
 export class QueryLimitError extends MillraceError {
   readonly limit: keyof typeof MORE
 

@@ -15,11 +15,11 @@ export interface ResultNote {
   /** Complete, human-readable sentences. */
   readonly message: string
   readonly topic?: string
-  /** How many records or partitions it is about. */
+  /** The number of affected records or partitions. */
   readonly count?: number
 }
 
-/** Why a record may be missing in a result, or wrong in it. */
+/** A reason why a record may be missing from a result, or appear in it incorrectly. */
 export type Gap =
   | { readonly kind: 'not-utf8' | 'not-json'; readonly part: RecordPart }
   | { readonly kind: 'undecoded' | 'inexact'; readonly reason: string }
@@ -32,7 +32,7 @@ interface Counted {
   count: number
 }
 
-/** Counts the gaps of one topic by their kind, and keeps the first one of each. */
+/** Counts a topic's `Gap`s by kind, and keeps the first of each kind as an example. */
 export class Gaps {
   private readonly counted = new Map<string, Counted>()
 
@@ -43,7 +43,7 @@ export class Gaps {
     else known.count++
   }
 
-  /** How many records could not be decoded, and the position and the reason of the first one. */
+  /** The number of undecodable records, and the position and error of the first. */
   get undecoded(): { readonly undecoded: number; readonly firstError: string | null } {
     const found = this.counted.get('undecoded')
     return { undecoded: found?.count ?? 0, firstError: found === undefined ? null : firstText(found) }
@@ -73,7 +73,7 @@ function firstText({ gap, first }: Counted): string {
   return `partition ${first.partition} offset ${first.offset}${'reason' in gap ? `: ${gap.reason}` : ''}`
 }
 
-/** None if all partitions have a leader. */
+/** Returns a note about leaderless partitions, or no notes if `partitions` is empty. */
 export function leaderNotes(topic: string, partitions: readonly number[]): readonly ResultNote[] {
   if (partitions.length === 0) return []
   const message =
@@ -83,7 +83,7 @@ export function leaderNotes(topic: string, partitions: readonly number[]): reado
   return [{ kind: 'without-leader', message, topic, count: partitions.length }]
 }
 
-/** One note for these partitions of a topic, or none. */
+/** Returns one note that covers all of `ranges`, or no notes if there are no ranges. */
 export function partitionNotes(
   kind: ResultNote['kind'],
   ranges: readonly OffsetRange[],
@@ -94,7 +94,10 @@ export function partitionNotes(
   return topic === undefined ? [] : [{ kind, message: `In ${where} of ${topic} ${what}`, topic, count: ranges.length }]
 }
 
-/** Names the ranges that end at an open transaction. `written` are the ends of their partitions, and `stables` their last stable offsets after that. */
+/**
+ * Returns a note about the ranges that end at an open transaction. `written` has their partitions' end offsets, and
+ * `stables` their last stable offsets, read afterwards.
+ */
 export function transactionNotes(
   ranges: readonly OffsetRange[],
   written: readonly (number | null)[],

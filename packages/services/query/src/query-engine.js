@@ -1,9 +1,9 @@
-// The entry point of the process that runs statements. It is found under this name beside the code, also in an installed package. It is JavaScript, so that
-// from the second start on Node reads only its compile cache.
+// The entry point of the SQLite process. It is located by this file name, including in an installed package. It is
+// plain JavaScript, so that later starts need only Node's compile cache.
 import { enableCompileCache, flushCompileCache } from 'node:module'
 
 enableCompileCache()
 const { serve } = await import('./engine/program.ts')
-// Node writes the cache when a process exits, but this one is always killed.
+// Flush now: Node writes the compile cache on exit, but this process is always killed.
 flushCompileCache()
 serve()

@@ -11,7 +11,7 @@ import type { Gap } from './notes.ts'
 /** The names and positions that lead to a field. A negative position counts from the end of a list. */
 export type FieldPath = readonly (string | number)[]
 
-/** A record as SQL and the search see it. Decodes only what is asked for, and that once. */
+/** A record as SQL and the search see it. The key and value are decoded lazily and cached. */
 export class RecordView {
   readonly record: ConsumedRecord
   readonly decoder: RecordDecoder
@@ -29,7 +29,10 @@ export class RecordView {
     return (this[part] ??= this.decoder.read(this.record, part))
   }
 
-  /** The displayed text: JSON, text without quotation marks, or the hexadecimal digits of bytes. Null for a tombstone and for what cannot be decoded. */
+  /**
+   * Returns the key or value as displayed: JSON, unquoted text or hex. Returns null for a tombstone or undecodable
+   * data.
+   */
   text(part: RecordPart): string | null {
     const { value, form, source } = this.read(part)
     if (form === 'bytes') return hexText(value as Uint8Array)
@@ -40,7 +43,7 @@ export class RecordView {
     return this.written(part, valueText)
   }
 
-  /** The same for SQLite, which must find each number as `field` does. */
+  /** Like `text`, but with numbers marked so that SQLite reads the same values as `field` does. */
   sqlText(part: RecordPart): string | null {
     const { value, form } = this.read(part)
     if (typeof value === 'string' && /^\s*[[{]/.test(value)) return withLongNumbersMarked(value)
@@ -58,18 +61,24 @@ export class RecordView {
     }
   }
 
-  /** The object or list in which fields are looked for; undefined if there is none, as in tombstones and text. */
+  /**
+   * Returns the object or list in which to look up fields. Undefined for data without fields, such as tombstones and
+   * text.
+   */
   fields(part: RecordPart): RecordValue | undefined {
     const { value, form } = this.read(part)
     if (typeof value !== 'string') return isCompound(value) ? value : undefined
-    // Text of a schema often has JSON in it.
+    // A string decoded with a schema often contains JSON.
     const json = parseJson(value)
     if ('value' in json) return isCompound(json.value) ? json.value : undefined
     if (form !== 'json' && !this.withoutFields.includes(part)) this.withoutFields = [...this.withoutFields, part]
     return undefined
   }
 
-  /** What `->>` gives in SQL: null for a field that is missing. Undefined where there are no fields at all. `text` is what `like` sees. */
+  /**
+   * Looks up a field like SQL's `->>`. Returns null if it is missing, or undefined if the part has no fields. The form
+   * `text` is for `like`.
+   */
   field(part: RecordPart, path: FieldPath, form?: 'text'): Scalar | null | undefined {
     let found = this.fields(part)
     if (found === undefined) return undefined
@@ -83,12 +92,12 @@ export class RecordView {
     }
   }
 
-  /** A header; of several with this name the last one. */
+  /** Returns the value of the last header with this name. */
   header(name: string): string | null {
     return headerText(this.record.headers.findLast(({ key }) => key === name)?.value ?? null)
   }
 
-  /** Why the parts that were read could not be decoded. */
+  /** The decoding error of the key or value, if either was read and failed. */
   get error(): string | null {
     const [key = null, value = null] = [this.key?.error, this.value?.error]
     if (key === null) return value === null ? null : `value: ${value}`
@@ -114,7 +123,7 @@ export class RecordView {
 
 const PARTS = ['key', 'value'] as const
 
-/** Text, or the hexadecimal digits of other bytes. */
+/** Returns a header value as text, or as hex if it is binary. */
 export function headerText(bytes: Uint8Array | null): string | null {
   const found = bytes === null ? null : textOrBytes(bytes)
   return found instanceof Uint8Array ? hexText(found) : found
@@ -142,7 +151,7 @@ function toScalar(value: RecordValue): Scalar | null {
   return value instanceof Instant ? value.text : valueText(value)
 }
 
-/** `valueText`, with the decimals marked that it puts into quotation marks. */
+/** Like `valueText`, but marks quoted decimals for SQLite. */
 function markedText(value: RecordValue): string {
   if (value instanceof Decimal && value.isQuoted) return markedDecimal(value.text)
   if (Array.isArray(value)) return `[${(value as readonly RecordValue[]).map(markedText).join()}]`

@@ -1,10 +1,10 @@
 /** A token of an SQL statement or condition. */
 export interface Token {
-  /** `name` is written plainly, `quoted` in double quotes. `end` is after the last one. */
+  /** `name` is an unquoted word, `quoted` is a name in double quotes, and `end` marks the end of the input. */
   readonly kind: 'name' | 'quoted' | 'string' | 'number' | 'sign' | 'end'
-  /** Without quotation marks. Unquoted names are in lower case, because they are case-insensitive in SQL. */
+  /** The token's text without quotes. Unquoted names are lowercased, because they are case-insensitive in SQL. */
   readonly text: string
-  /** Where it begins and ends. */
+  /** The token's start and end positions in the source. */
   readonly at: number
   readonly end: number
 }

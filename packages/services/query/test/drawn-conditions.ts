@@ -1,7 +1,7 @@
-// Records in several formats, and conditions on them, together with what they mean.
+// Generates random records in several formats, and random conditions with a model of their expected results.
 import type { SeededRandom } from '@millrace/runtime'
 
-/** Numbers are counted in 10^-18, and times in nanoseconds, so the model needs only bigints. */
+/** The model of a record. Numbers are in units of 10^-18 and times in nanoseconds, so all are bigints. */
 export interface Sample {
   readonly offset: number
   readonly format: 'cents' | 'fine' | 'json' | 'escaped' | 'text' | 'broken' | 'bytes' | 'deletion'
@@ -55,14 +55,14 @@ export function drawSample(random: SeededRandom, offset: number): Sample {
   return { offset, format, time: oneOf(random, TIMES), fields: formats.indexOf(format) < 8 ? fields : null }
 }
 
-/** With at least so many digits behind the point. */
+/** Formats a decimal with at least `scale` fractional digits. */
 export function decimalText(units: bigint, scale: number): string {
   const digits = String(units < 0n ? -units : units).padStart(19, '0')
   const fraction = digits.slice(-18).replace(/0+$/, '').padEnd(scale, '0')
   return `${units < 0n ? '-' : ''}${digits.slice(0, -18)}${fraction === '' ? '' : `.${fraction}`}`
 }
 
-/** In any zone, with or without what is not needed. */
+/** Formats a time in a random zone, and randomly omits optional parts. */
 export function timeText(random: SeededRandom, nanos: bigint): string {
   const [zone, minutes] = oneOf(random, [
     ['Z', 0],
@@ -82,7 +82,7 @@ export function timeText(random: SeededRandom, nanos: bigint): string {
 
 export interface Operand {
   readonly name: string
-  /** As SQL and the search write it. */
+  /** The expression in the syntax of both SQL and the search. */
   readonly sql: string
   readonly of: (sample: Sample) => bigint | null
   readonly literal: (random: SeededRandom) => readonly [sql: string, value: bigint]
@@ -92,7 +92,7 @@ function numberOf(name: 'amount' | 'price' | 'id', all: readonly bigint[]): Oper
   const literal: Operand['literal'] = (random) => {
     const value = oneOf(random, all)
     const text = decimalText(value, name === 'id' ? 0 : random.below(4))
-    // Two texts are only equal if they are spelled alike, and a price is text.
+    // Never quote the number for `price`. Prices are text, and two texts are equal only if they are spelled the same.
     return [name !== 'price' && random.below(4) === 0 ? `'${text}'` : text, value]
   }
   return { name, sql: `value->>'${name}'`, of: ({ fields }) => fields?.[name] ?? null, literal }
@@ -111,7 +111,7 @@ export const OPERANDS: readonly Operand[] = [
   { name: 'time', sql: 'time', of: ({ time }) => time, literal: timeLiteral },
 ]
 
-/** Null where SQL has neither true nor false. */
+/** A condition and its model. The model returns null for SQL's unknown. */
 export interface Condition {
   readonly sql: string
   readonly fits: (sample: Sample) => boolean | null

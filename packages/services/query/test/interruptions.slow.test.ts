@@ -16,7 +16,7 @@ async function fill(topic: string, value: string): Promise<void> {
   await producer.sendAll(Array.from({ length: 10 }, () => ({ topic, value })))
 }
 
-/** Something happens after the offsets were looked up, and before the first record is read. */
+/** Returns a client that runs `event` after the offsets are looked up, and before the first record is read. */
 function clientWith(event: () => Promise<unknown>): Client {
   const { client } = cluster
   let happened: Promise<unknown> | undefined
@@ -123,7 +123,10 @@ it('a search says that records are behind an open transaction, until it has ende
 })
 
 describe('a partition without a leader', () => {
-  /** It has none from the first question about a time on, or from the start. */
+  /**
+   * Returns a client for which a partition loses its leader at the first timestamp lookup, or has no leader from the
+   * start.
+   */
   function leaderless(isLost: boolean): Client {
     const { admin } = cluster.client
     const partitionOffsets: typeof admin.partitionOffsets = async (partitions, at) => {

@@ -46,7 +46,7 @@ function avroOf(format: keyof typeof SCALES) {
   })
 }
 
-/** The fields as JSON. Avro takes its decimals as text and its times in one form. */
+/** Formats a sample's fields as JSON. For Avro, decimals are strings and times have a fixed format. */
 function jsonOf(random: SeededRandom, { format, fields }: Sample): string {
   const { amount, price, id, at, name } = fields as NonNullable<Sample['fields']>
   const isAvro = format in SCALES
@@ -86,14 +86,14 @@ async function write(random: SeededRandom, topic: string, samples: readonly Samp
   }
 }
 
-/** A question whose answer is a set of records. In SQL the topic is `t`. */
+/** A query and the records that it must return. In SQL, the topic is called `t`. */
 interface Check {
   readonly kind: string
   readonly text: string
   readonly expected: readonly Sample[]
 }
 
-/** The places in a statement where a condition can stand. */
+/** A statement template for each clause that can contain a condition. */
 const CLAUSES: Readonly<Record<string, (condition: string) => string>> = {
   where: (condition) => `select offset from t where ${condition}`,
   case: (condition) => `select offset from t where case when ${condition} then 1 else 0 end`,
@@ -102,7 +102,7 @@ const CLAUSES: Readonly<Record<string, (condition: string) => string>> = {
   column: (condition) => `select offset from (select offset, ${condition} as fits from t) where fits`,
 }
 
-/** What compares the records with each other. */
+/** Builds the checks that compare records with each other, such as `min`, `group by` and joins. */
 function checksOf({ name, sql, of }: Operand, all: readonly Sample[]): readonly Check[] {
   const known = all.filter((one) => of(one) !== null)
   const sorted = known.toSorted((a, b) => Number((of(a) as bigint) - (of(b) as bigint)))
@@ -140,7 +140,7 @@ function offsetsOf(records: readonly { readonly offset: number }[]): string {
     .join()
 }
 
-/** Returns the offsets that each statement finds. All run as one, because each query starts a process. */
+/** Returns the offsets that each statement finds. They run as one union, because each query starts a process. */
 async function asked(topic: string, checks: readonly Check[]): Promise<readonly string[]> {
   const all = checks.map(({ text }, at) => `select ${at}, offset from (${text})`).join(' union all ')
   const options = { decode: new RecordDecoder({ registry }), maxRows: 1e6 }
@@ -148,7 +148,7 @@ async function asked(topic: string, checks: readonly Check[]): Promise<readonly 
   return checks.map((_, at) => offsetsOf(rows.flatMap(([of, offset]) => (of === at ? { offset: Number(offset) } : []))))
 }
 
-/** Only such a statement reads and copies less than all. */
+/** Runs a condition in a simple statement, the only kind to which predicate pushdown applies. */
 async function askedPlainly(topic: string, condition: string): Promise<string> {
   const sql = `select offset from "${topic}" where ${condition}`
   const { rows } = await runQuery(cluster.client, sql, { decode: new RecordDecoder({ registry }) })

@@ -10,7 +10,7 @@ interface BlockedDeps {
   readonly clock: SchedulerClock
 }
 
-/** The offsets of a schedule topic from the position of its log to `end`. */
+/** The part of a schedule topic from the committed reader's position up to `end`. */
 interface Tail {
   readonly start: number
   readonly index: ScheduleIndex
@@ -23,8 +23,8 @@ const INTERVAL_MS = 10_000
 const FETCH_BYTES = 256 << 10
 
 /**
- * Finds the records that wait behind an open transaction of a schedule topic. The log reads only committed records, so
- * it cannot tell that these are late. They are only reported, and never delivered from here.
+ * Finds scheduled records that are blocked behind an open transaction. `ScheduleLog` reads only committed records, so
+ * it cannot see that they are late. This class only reports them, and never delivers.
  */
 export class BlockedRecords {
   private readonly deps: BlockedDeps
@@ -36,18 +36,18 @@ export class BlockedRecords {
     this.log = log
   }
 
-  /** When the first of them is due, or Infinity if there is none. */
+  /** The earliest due time of a blocked record, or Infinity if there is none. */
   get nextDueMs(): number {
     return this.tail?.start === this.log.position ? this.tail.index.nextDueMs : Infinity
   }
 
-  /** Looks for them until the log ends. Never rejects. */
+  /** Checks for blocked records periodically until the log ends. Never rejects. */
   async watch(isActive: () => boolean): Promise<void> {
     const { log } = this
     const { clock } = this.deps
     while (!log.hasEnded) {
       const nextMs = clock.now() + INTERVAL_MS
-      // The scheduler itself reports a topic that cannot be read.
+      // Ignore read errors, which the scheduler already reports.
       if (isActive()) await this.check().catch(() => undefined)
       else this.tail = null
       await log.changes.until(() => log.hasEnded, Math.max(0, nextMs - clock.now()))
@@ -81,7 +81,7 @@ export class BlockedRecords {
 function append(tail: Tail, batch: Uint8Array): void {
   if (tail.end === tail.start && isTransactional(batch, 0)) tail.blocker = producerId(batch, 0)
   tail.end = nextOffset(batch, 0)
-  // The records of the open transaction are not acknowledged yet, so they cannot be late.
+  // Skip the open transaction's own records. They are not committed, so they cannot be late.
   if (producerId(batch, 0) === tail.blocker) return
   for (const record of decodeBatch(batch)) {
     const { key, value, offset } = record

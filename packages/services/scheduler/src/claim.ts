@@ -16,8 +16,8 @@ export class ConflictError extends Error {
 }
 
 /**
- * How long a claim waits for its reader to catch up, which earlier transactions block. A claim that gave up soon would
- * start again behind the next one, and overlapping ones would block it forever.
+ * How long a claim waits for its reader to get past earlier transactions. With a short timeout, each retry would queue
+ * behind a newer transaction, so overlapping transactions could starve the claim.
  */
 export const CATCH_UP_MS = 50_000
 
@@ -32,7 +32,7 @@ const CLAIM_PRODUCER = {
 type ClaimOptions = Pick<ProducerOptions, 'transactionalId' | 'compression'>
 
 /**
- * Runs the transactions of claims. It halves their timeout until the brokers accept it, because reading their
+ * Runs claim transactions. It halves the transaction timeout until the brokers accept it, because reading
  * `transaction.max.timeout.ms` would need another permission.
  */
 export class ClaimProducer {
@@ -65,23 +65,23 @@ export class ClaimProducer {
   }
 }
 
-/** A waiting record, and the record with its ID that takes its position: a tombstone, or a new version. */
+/** A waiting record, and the tombstone or new version that replaces it. */
 export interface Replacement {
   readonly waiting: WaitingRecord
   readonly by: Omit<ProducerRecord, 'topic' | 'partition' | 'key'>
 }
 
 /**
- * A compare-and-swap on waiting records: writes their replacements, and resolves with the offset after them if nothing else has changed these IDs before.
- * Rejects with `ConflictError` otherwise.
+ * A compare-and-swap on waiting records. Writes their replacements, and resolves with the next offset. Rejects with
+ * `ConflictError` if another writer changed one of the IDs first.
  *
- * Without it, a replacement by an application could be lost:
+ * Without this check, an application's update could be lost:
  * 1. The scheduler reads `reminder-7` at offset 10, which is due.
  * 2. An application postpones `reminder-7` until tomorrow, at offset 20.
  * 3. The scheduler delivers offset 10 and writes its tombstone at offset 21, which also removes offset 20.
  *
- * So the tombstone is written first, and the log decides: once the index has all records before offset 21, it shows offset 20, and the transaction
- * aborts. The same keeps a cancelled record from being delivered, and two schedulers from delivering the same one.
+ * So the scheduler writes the tombstone first, and waits for the index to reach offset 21. It then sees offset 20, and
+ * aborts. The same check prevents the delivery of a cancelled record, and duplicate delivery by two schedulers.
  */
 export async function claim(
   transaction: Transaction,
@@ -92,7 +92,8 @@ export async function claim(
   const records = replacements.map(({ waiting, by }) => ({ ...by, topic, partition: 0, key: waiting.key }))
   const sent = await transaction.sendAll(records)
   const first = sent[0]?.offset ?? -1
-  // Readers stop at the first record of an open transaction, so they cannot see what was written between its batches.
+  // The claim's offsets must be contiguous. Our reader stops at the start of this open transaction, so it would miss a
+  // conflicting record in between.
   if (first < 0 || sent.some(({ offset }, at) => offset !== first + at))
     throw new ConflictError(`topic ${topic}: other records were written between those of a claim`)
   await log.reach(first, CATCH_UP_MS)

@@ -1,10 +1,12 @@
 import { timerMs } from '@millrace/base'
 
-/** The scheduler has no other clocks or timers, so that a simulator can run it on virtual time. */
+/** The scheduler's only source of time and timers, so that the simulator can run it in virtual time. */
 export interface SchedulerClock {
-  /** Milliseconds of a monotonic clock. */
+  /** The current time on a monotonic clock, in milliseconds. */
   now(): number
-  /** The time by which records are due, in milliseconds since the Unix epoch. It must not be ahead of the true time. */
+  /**
+   * The wall clock that decides which records are due, in epoch milliseconds. It must never be ahead of the true time.
+   */
   reachedMs(): number
   after(ms: number, run: () => void): { cancel(): void }
   /** Runs after pending I/O has been processed. */
@@ -22,7 +24,7 @@ export const PROCESS_CLOCK: SchedulerClock = {
   afterReading: (run) => setImmediate(run),
 }
 
-/** A condition variable: callers wait until a state, which others change, has some property. */
+/** A condition variable: callers wait until a predicate on shared state becomes true. */
 export class Condition {
   private readonly clock: SchedulerClock
   private readonly waiters = new Set<() => void>()
@@ -31,12 +33,12 @@ export class Condition {
     this.clock = clock
   }
 
-  /** To be called after each change of the state. */
+  /** Rechecks the waiters' predicates. Call it after each state change. */
   notify(): void {
     for (const check of this.waiters) check()
   }
 
-  /** Resolves with true as soon as `holds` does, and with false after the timeout. */
+  /** Resolves with true as soon as `holds` returns true, or with false on timeout. */
   until(holds: () => boolean, timeoutMs = Infinity): Promise<boolean> {
     if (holds()) return Promise.resolve(true)
     return new Promise((resolve) => {

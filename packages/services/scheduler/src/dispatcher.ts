@@ -19,10 +19,10 @@ interface Outgoing extends Routed {
 }
 
 const MAX_TRANSACTION_RECORDS = 1_000
-/** For how long the partitions and settings of the target are reused. */
+/** How long the target topic's partitions and settings are cached. */
 const TARGET_MAX_AGE_MS = 1_000
 
-/** The errors that are about the records, and not about the state of the cluster. */
+/** The errors that are caused by a record itself, as opposed to the state of the cluster. */
 const REJECTIONS: ReadonlySet<number> = new Set([
   ErrorCode.MESSAGE_TOO_LARGE,
   ErrorCode.RECORD_LIST_TOO_LARGE,
@@ -35,8 +35,8 @@ class RejectionError extends Error {
 }
 
 /**
- * Delivers the due records of one schedule topic. Each transaction has the records and their tombstones. Its producer fences that of the previous
- * dispatcher, which aborts a transaction that was left open.
+ * Delivers the due records of one schedule topic, each in the same transaction as its tombstone. A new dispatcher
+ * fences its predecessor, which aborts any transaction left open.
  */
 export class Dispatcher {
   private readonly deps: DispatcherDeps
@@ -44,10 +44,12 @@ export class Dispatcher {
   private readonly payloads: Payloads
   private readonly producer: ClaimProducer
   private target: { readonly found: Target | null; readonly atMs: number } | null = null
-  /** Halved after a conflict or a rejection, until the record that causes it is alone. */
+  /**
+   * The most records per transaction. It is halved after each conflict or rejection, to isolate the offending record.
+   */
   private limit = MAX_TRANSACTION_RECORDS
   private turns = 0
-  /** The record that the target has rejected when it was alone. */
+  /** A record that the target topic rejected in a transaction of its own. */
   private rejected: { readonly offset: number; readonly message: string } | null = null
 
   constructor(deps: DispatcherDeps, log: ScheduleLog) {
@@ -57,7 +59,10 @@ export class Dispatcher {
     this.producer = new ClaimProducer(deps.client, { transactionalId: log.topic })
   }
 
-  /** Delivers the first records that are due at this time, if there are any. Resolves when the index no longer has them, or has changed. */
+  /**
+   * Delivers the earliest records that are due at `nowMs`, if any. Resolves once the index reflects their delivery or
+   * another change.
+   */
   async deliver(nowMs: number): Promise<void> {
     const outgoing = await this.prepare(nowMs)
     if (outgoing.length === 0) return
@@ -105,7 +110,7 @@ export class Dispatcher {
     return outgoing
   }
 
-  /** Records without a key go to the writable partitions in turn, one for each transaction. */
+  /** Picks the partition for records without a key, rotating through the writable partitions with each transaction. */
   private anyPartition(target: Target | null): number {
     const writable = target?.metadata.partitions.filter(({ partition }) => !target.unwritable.has(partition)) ?? []
     return writable[this.turns++ % writable.length]?.partition ?? 0
@@ -118,7 +123,7 @@ export class Dispatcher {
     return this.target.found
   }
 
-  /** Resolves with the offset after the tombstones. */
+  /** Writes the tombstones and the due records. Resolves with the offset after the tombstones. */
   private async write(transaction: Transaction, outgoing: readonly Outgoing[], nowMs: number): Promise<number> {
     const by = { value: null, timestamp: nowMs }
     const end = await claim(
@@ -136,7 +141,10 @@ export class Dispatcher {
   }
 }
 
-/** The records before the first one that cannot be written now. A transaction with it would block the consumers of the other partitions, and then abort. */
+/**
+ * Cuts the list before the first record whose partition is unwritable. Including it would block consumers of the other
+ * partitions until the transaction aborts.
+ */
 function beforeOutage(outgoing: readonly Outgoing[], target: Target | null): readonly Outgoing[] {
   const at = outgoing.findIndex(
     ({ isDeadLetter, record }) => !isDeadLetter && target?.unwritable.has(record.partition ?? -1),
@@ -147,7 +155,10 @@ function beforeOutage(outgoing: readonly Outgoing[], target: Target | null): rea
   throw new KafkaError(ErrorCode.NOT_ENOUGH_REPLICAS, `topic ${topic} partition ${partition}`, problem)
 }
 
-/** The time of the delivery is rejected only by a broker with a wrong clock, which is not the fault of the record. */
+/**
+ * Returns a `RejectionError` if a record itself caused the error. An invalid timestamp counts only if the application
+ * chose it. Otherwise the broker's clock is wrong.
+ */
 function asRejection(error: unknown, outgoing: readonly Outgoing[]): RejectionError | null {
   if (!(error instanceof SendAllError)) return null
   const found = error.outcomes.find((outcome, at) => {

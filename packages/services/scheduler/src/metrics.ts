@@ -4,7 +4,7 @@ import type { ScheduleStatus, TopicScheduler } from './topic-scheduler.ts'
 
 /** The schedules of a node, or of `millrace scheduler`. */
 interface Schedules {
-  /** The schedules for which this process is responsible. A standby reports none, so that sums are right. */
+  /** The schedules for which this process is responsible. Standbys report none, so that nothing is counted twice. */
   readonly reported: readonly ScheduleStatus[]
   /** All schedulers of this process, including standbys. */
   readonly running: readonly TopicScheduler[]

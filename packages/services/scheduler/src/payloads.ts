@@ -18,16 +18,16 @@ import type { ScheduleLog } from './schedule-log.ts'
 /** A record of a schedule topic that is not a tombstone. Its key is the schedule ID. */
 export type WaitingRecord = BatchRecord & { readonly key: Uint8Array }
 
-/** The log no longer has a record of the index, so the index must be loaded again. */
+/** Thrown if an indexed record is no longer in the log. The index must then be reloaded. */
 export class StaleIndexError extends Error {
   override readonly name = 'StaleIndexError'
 }
 
 const FETCH_BYTES = 32 << 10
 const CACHE_BYTES = 8 << 20
-/** What a cached record takes besides its content. */
+/** The memory overhead of a cached record. */
 const RECORD_OVERHEAD_BYTES = 400
-/** One call ends at these limits, so that its first records are not late. */
+/** The size and time limits of one `read` call, so that the records read first are not delivered late. */
 const CALL = { bytes: 4 << 20, ms: 100 }
 const MAX_INFLATED_BYTES = 256 << 20
 
@@ -40,7 +40,7 @@ export class Payloads {
   private readonly clock: SchedulerClock
   private readonly reader: BatchReader
   private readonly cached = new Map<number, BatchRecord>()
-  /** The oldest first. */
+  /** The cached fetches, oldest first. */
   private readonly fetches: { readonly records: readonly BatchRecord[]; readonly bytes: number }[] = []
   private cachedBytes = 0
 
@@ -50,7 +50,10 @@ export class Payloads {
     this.reader = client.batchReader(FETCH_BYTES)
   }
 
-  /** The records of the first entries, at least one. Rejects with `StaleIndexError` if one is missing. */
+  /**
+   * Reads the records for as many leading entries as the limits allow, and at least one. Rejects with `StaleIndexError`
+   * if a record is missing.
+   */
   async read(entries: readonly IndexEntry[]): Promise<WaitingRecord[]> {
     const records: WaitingRecord[] = []
     const deadline = this.clock.now() + CALL.ms
@@ -70,7 +73,6 @@ export class Payloads {
     return records
   }
 
-  /** Frees the cache. */
   clear(): void {
     this.evict(0)
   }
@@ -98,7 +100,7 @@ export class Payloads {
   private evict(toBytes: number): void {
     while (this.cachedBytes > toBytes) {
       const { records, bytes } = this.fetches.shift() as (typeof this.fetches)[number]
-      // A later fetch may have the same offsets.
+      // Keep entries that a later fetch of the same offsets has replaced.
       for (const record of records) if (this.cached.get(record.offset) === record) this.cached.delete(record.offset)
       this.cachedBytes -= bytes
     }
@@ -117,7 +119,7 @@ function rethrowIfMissing(error: unknown): never {
   throw new StaleIndexError((error as Error).message)
 }
 
-/** The records that are no tombstones. Aborted ones do no harm, because no index has their offsets. */
+/** Decodes a fetch and drops tombstones. Aborted records need no filtering, because the index never points to them. */
 function decode(bytes: Uint8Array, from: number): BatchRecord[] {
   return completeBatches(bytes, from).flatMap((batch) => decodeBatch(batch).filter(({ value }) => value !== null))
 }

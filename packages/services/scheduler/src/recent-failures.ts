@@ -13,15 +13,17 @@ interface Failure {
 const MAX_FAILURES = 1_000
 /** A failure still counts for this long after its retry was due, so that short delays do not hide an outage. */
 const KEPT_MS = 60_000
-/** In an outage, `share` of the `newest` failures, and at least `min`, are next to another failure. */
+/**
+ * An outage is reported if, among the `newest` failures, at least the fraction `share` and the count `min` are adjacent
+ * to another failure.
+ */
 const OUTAGE = { newest: 50, min: 10, share: 0.8 }
-/** A transaction marker can lie between two consecutive records. */
+/** The offset distances that count as adjacent. A transaction marker can lie between consecutive records. */
 const NEIGHBORS = [-2, -1, 1, 2]
 
 /**
- * Remembers the latest failures in the schedule of a retry topic. The number of waiting retries cannot tell an outage
- * from occasional failures, because it also grows with the traffic and the delays. Their original offsets can: in an
- * outage they are consecutive.
+ * Tracks a retry topic's recent failures to detect outages, in which consecutive offsets fail. The number of waiting
+ * retries cannot show this, because it also grows with traffic and retry delays.
  */
 export class RecentFailures {
   private readonly topic: string
@@ -41,7 +43,7 @@ export class RecentFailures {
     if (failures === 0) return
     const { timestamp: atMs, offset, headers } = scheduled
     this.remember({ topicPartition: `${record.topic}:${record.partition}`, offset: record.offset, dueMs }, atMs)
-    // A record that is due at once was released, and has not failed again.
+    // A record that is due immediately comes from a release, not from a new failure.
     if (dueMs <= atMs && this.last !== null) return
     const { group, ...cause } = readRetryCause(headers)
     if (group !== null && group !== this.group && retryTopic(group) === this.topic) this.group = group

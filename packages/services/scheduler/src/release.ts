@@ -6,17 +6,18 @@ import { contentBytes, type WaitingRecord } from './payloads.ts'
 import { dueTime } from './schedule-log.ts'
 import type { ScheduleReader } from './schedule-reader.ts'
 
-/** `already-due`: the record was left as it is, so that it keeps its order. */
+/** The result of releasing a record. An `already-due` record is left unchanged, so that it keeps its order. */
 export type ReleaseOutcome = 'released' | 'already-due' | 'not-waiting'
 
 const ATTEMPTS = 3
-/** A claim takes records up to this size, so that they fit into one batch. */
+/** The maximum total size of a claim's records, which must fit into one batch. */
 const CLAIM_BYTES = 256 << 10
 const RECORD_OVERHEAD_BYTES = 100
 
 /**
- * Makes waiting records due now, one after the other, and yields the outcome of each. A record is replaced with a claim, so one that is delivered or
- * cancelled meanwhile does not come back. The transactional ID is `millrace-release-TOPIC`, because that of the scheduler would fence it.
+ * Makes waiting records due now, one at a time, and yields each outcome. Uses `claim`, so that a record that was
+ * delivered or cancelled meanwhile is not revived. The transactional ID is `millrace-release-TOPIC`, to avoid fencing
+ * the scheduler.
  */
 export async function* release(
   client: Client,
@@ -28,8 +29,8 @@ export async function* release(
 }
 
 /**
- * Makes all records that wait at the time of the call due now, in the order of their delivery, and yields how many it
- * has released so far. It skips those that are delivered, cancelled or replaced meanwhile.
+ * Makes all currently waiting records due now, in delivery order, and yields the running count. Skips records that are
+ * delivered, cancelled or replaced meanwhile.
  */
 export async function* releaseAll(client: Client, reader: ScheduleReader): AsyncGenerator<number, void> {
   await using producer = openProducer(client, reader)
@@ -50,7 +51,10 @@ function openProducer(client: Client, { log }: ScheduleReader): ClaimProducer {
   return new ClaimProducer(client, { transactionalId: `millrace-release-${log.target}`, compression: 'gzip' })
 }
 
-/** Resolves with the number of released records. After a conflict it tries both halves, until the cause is alone. */
+/**
+ * Releases a batch, and resolves with the number released. On a conflict, bisects the batch to isolate the changed
+ * record.
+ */
 async function releaseBatch(
   producer: ClaimProducer,
   reader: ScheduleReader,

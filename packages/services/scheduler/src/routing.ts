@@ -1,4 +1,4 @@
-// Decides what a due record becomes: a record of its target, or a dead letter.
+// Decides whether a due record goes to its target topic or becomes a dead letter.
 import { undeliverableTopic } from '@millrace/base'
 import { partitionOfKey, type ProducerRecord } from '@millrace/client'
 import {
@@ -11,7 +11,7 @@ import {
 } from '@millrace/records'
 import { contentBytes } from './payloads.ts'
 
-/** Which records a target accepts. */
+/** The limits on the records that a target topic accepts. */
 export interface TargetLimits extends DeliveryLimits {
   readonly maxMessageBytes: number
 }
@@ -21,30 +21,32 @@ export interface RoutingContext {
   /** Null if the target does not exist. */
   readonly limits: TargetLimits | null
   readonly nowMs: number
-  /** For records without a key or a partition. */
+  /** The partition for records that specify neither a key nor a partition. */
   readonly anyPartition: number
 }
 
 export interface Routed {
   readonly record: ProducerRecord
   readonly isDeadLetter: boolean
-  /** The compression with which it fits into its topic. */
+  /** The compression needed for the record to fit its topic's size limit. */
   readonly codec: 'none' | 'gzip' | 'zstd'
-  /** Whether the application has chosen its timestamp. */
+  /** Whether the application set the record's timestamp. */
   readonly hasOwnTimestamp: boolean
 }
 
-/** The header of a batch, and the least that a record adds to its content. */
+/** The size of a batch header plus the minimum overhead of one record. */
 const OVERHEAD_BYTES = 68
-/** What the lengths of a header's name and value can add. */
+/** The maximum size of a header's two length fields. */
 const HEADER_OVERHEAD_BYTES = 10
 /** Kafka Connect's dead letter queue headers, which `millrace dead-letters` reads. */
 const ERROR_PREFIX = '__connect.errors.'
 const MAX_MESSAGE = 2_000
 
 /**
- * A rejection by the broker aborts the transaction, and `read_uncommitted` consumers then see its other records twice. So what the settings of the target
- * predict is not sent at all. `rejection` is the message of a broker that has rejected the record anyway.
+ * Routes a due record to its target, or to the dead letter topic if the target's settings would reject it. `rejection`
+ * is the error message if a broker has rejected it anyway.
+ *
+ * Checking in advance avoids aborted transactions, whose other records `read_uncommitted` consumers would see twice.
  */
 export function route(waiting: BatchRecord, context: RoutingContext, rejection: string | null = null): Routed {
   const { target, limits, nowMs } = context
@@ -75,14 +77,17 @@ export function route(waiting: BatchRecord, context: RoutingContext, rejection: 
   }
 }
 
-/** Every client can read gzip, but its small window misses repetitions that the producer's codec may have found. */
+/**
+ * Picks a codec with which the record fits, or null. Prefers gzip, which every client can read, but its small window
+ * may compress worse than the producer's codec.
+ */
 function fittingCodec(record: ScheduledRecord, maxBytes: number): Routed['codec'] | null {
   const { key, value, headers } = record
   const leastBytes = contentBytes(record) + OVERHEAD_BYTES
   if (leastBytes + HEADER_OVERHEAD_BYTES * headers.length + OVERHEAD_BYTES <= maxBytes) return 'none'
   const content = Buffer.concat([key, value, ...headers.map((header) => header.value)].filter((part) => part !== null))
   const codec = (['gzip', 'zstd'] as const).find((name) => compress(name, content).length + OVERHEAD_BYTES <= maxBytes)
-  // Compression makes random bytes larger.
+  // Incompressible data grows when compressed, so it may fit only uncompressed.
   return codec ?? (leastBytes <= maxBytes ? 'none' : null)
 }
 

@@ -1,5 +1,7 @@
-// Apache Kafka authorizes a schedule topic by its own ACLs, and the scheduler writes to the target as itself. So whoever may write only to the schedule
-// topic could write to the target through it. The authorizer of Millrace cannot answer who that is, because it gives both topics the same ACLs.
+// Detects privilege escalation on Apache Kafka. There, a schedule topic has its own ACLs, and the scheduler delivers
+// under its own principal. So write access to the schedule topic amounts to write access to the target.
+//
+// Millrace's authorizer cannot be reused for this check, because it applies the same ACLs to both topics.
 import { listText, scheduleTopic } from '@millrace/base'
 import type { Acl } from '@millrace/client'
 
@@ -12,7 +14,7 @@ interface Writer {
   readonly host: string
 }
 
-/** Says who may write to the schedule topic of a target, but not to the target; null if nobody may. */
+/** Describes a user who may write to a target's schedule topic but not to the target. Returns null if there is none. */
 export function scheduleAclProblem(acls: readonly Acl[], target: string): string | null {
   const topic = scheduleTopic(target)
   const [ofSchedule, ofTarget] = [aclsOfTopic(acls, topic), aclsOfTopic(acls, target)]
@@ -34,7 +36,7 @@ function aclsOfTopic(acls: readonly Acl[], topic: string): readonly Acl[] {
   )
 }
 
-/** One writer for each case that the ACLs can tell apart. The wildcards stand for the users and hosts that no ACL names. */
+/** Lists every combination of user and host that the ACLs distinguish. Wildcards represent those that no ACL names. */
 function distinctWriters(acls: readonly Acl[]): readonly Writer[] {
   const byPrincipal = Map.groupBy(acls, ({ principal }) => principal)
   const common = byPrincipal.get(EVERY_USER) ?? []

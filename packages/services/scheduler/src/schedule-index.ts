@@ -10,12 +10,14 @@ export interface IndexEntry {
 /** 96 bits of the SHA-256 of a schedule ID. Among a billion IDs, two are equal with a probability below 10^-11. */
 type Fingerprint = readonly [number, number, number]
 
-/** A shard grows in one step, which must not block the event loop even with tens of millions of entries. */
+/**
+ * The index is sharded, so that resizing never blocks the event loop for long, even with tens of millions of entries.
+ */
 const SHARDS = 128
 
 /**
- * The records that wait in a schedule topic, by due time and by ID. It has neither payloads nor IDs, and takes at most 38 bytes for each record while it
- * grows. Records with the same due time are in the order of their offsets.
+ * Indexes the waiting records of a schedule topic by due time and by ID. Ties are broken by offset. It stores neither
+ * payloads nor full IDs, so a growing index needs at most 38 bytes per record.
  */
 export class ScheduleIndex {
   private readonly shards = new Map<number, Shard>()
@@ -24,12 +26,12 @@ export class ScheduleIndex {
     return [...this.shards.values()].reduce((sum, shard) => sum + shard.size, 0)
   }
 
-  /** The memory of the entries. */
+  /** The memory that the entries use. */
   get bytes(): number {
     return [...this.shards.values()].reduce((sum, shard) => sum + shard.bytes, 0)
   }
 
-  /** Infinity if nothing waits. */
+  /** The earliest due time, or Infinity if the index is empty. */
   get nextDueMs(): number {
     return [...this.shards.values()].reduce((first, shard) => Math.min(first, shard.entry(0).dueMs), Infinity)
   }
@@ -68,7 +70,7 @@ export class ScheduleIndex {
     return entries
   }
 
-  /** The due times of all entries, in no order. The index must not change meanwhile. */
+  /** Yields all due times in no particular order. The index must not change during the iteration. */
   *dueTimes(): Generator<number, void> {
     for (const shard of this.shards.values()) for (let at = 0; at < shard.size; at++) yield shard.entry(at).dueMs
   }
@@ -97,7 +99,7 @@ const EMPTY = -1
 /** A binary min-heap in typed arrays, with a hash table (linear probing) from fingerprints to positions in the heap. */
 class Shard {
   size = 0
-  /** The due time and the offset of each position. */
+  /** The due time and offset of each heap entry. */
   private times = new Float64Array()
   private prints = new Int32Array()
   private slots = new Int32Array()
@@ -119,7 +121,7 @@ class Shard {
     return at === EMPTY ? null : this.entry(at)
   }
 
-  /** The shard must not have the fingerprint. */
+  /** Adds an entry. Its fingerprint must not be in the shard yet. */
   add(print: Fingerprint, { dueMs, offset }: IndexEntry): void {
     if (this.size === this.capacity) this.resize()
     const at = this.size++
@@ -155,7 +157,7 @@ class Shard {
     for (let at = 0; at < size; at++) this.slots[this.probe(at, EMPTY)] = at
   }
 
-  /** The slot of a fingerprint, or an empty one. */
+  /** Returns the hash table slot of a fingerprint, or an empty slot if it is absent. */
   private find([first, second, third]: Fingerprint): number {
     const { slots, prints } = this
     for (let slot = this.home(second); ; slot = this.next(slot)) {
@@ -165,7 +167,7 @@ class Shard {
     }
   }
 
-  /** The first slot that holds `value`, on the probe sequence of the entry at a position. */
+  /** Follows the probe sequence of the heap entry `at`, and returns the first slot that holds `value`. */
   private probe(at: number, value: number): number {
     let slot = this.home(this.prints[3 * at + 1] as number)
     while (this.slots[slot] !== value) slot = this.next(slot)
@@ -180,7 +182,7 @@ class Shard {
     return slot + 1 === this.slots.length ? 0 : slot + 1
   }
 
-  /** Empties a slot. Later entries of its run move back, unless that would put them before their home. */
+  /** Empties a slot by backward-shift deletion: later entries move back, but never before their home slot. */
   private vacate(first: number): void {
     const { slots, prints } = this
     const distance = (from: number, to: number): number => (to - from + slots.length) % slots.length

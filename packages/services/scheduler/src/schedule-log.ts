@@ -10,18 +10,21 @@ import { ScheduleIndex } from './schedule-index.ts'
 const SLICE_MS = 10
 const FETCHING = { maxPartitionBytes: 256 << 10, prefetchBytes: 1 << 20, maxWaitMs: 5_000 }
 
-/** Follows the committed records of a schedule topic. Nothing else changes the index, so every reader of the topic has the same one. */
+/**
+ * Builds an index from the committed records of a schedule topic. Nothing else changes the index, so all readers of the
+ * topic agree.
+ */
 export class ScheduleLog {
   readonly target: string
   readonly topic: string
   readonly index = new ScheduleIndex()
-  /** Notified when the index or the position changes, and at the end. */
+  /** Notified when the index or the position changes, and when reading ends. */
   readonly changes: Condition
   private readonly client: Client
   private readonly clock: SchedulerClock
   private readonly failures: RecentFailures | null
   private readonly ending = new AbortController()
-  /** The topic when it was opened, and its last stable offset then. */
+  /** The topic's metadata and last stable offset at the time it was opened. */
   private opened: { readonly metadata: TopicMetadata; readonly endOffset: number } | null = null
   private applied = -1
 
@@ -44,12 +47,12 @@ export class ScheduleLog {
     return this.opened !== null && this.applied >= this.opened.endOffset
   }
 
-  /** The offset at which the index is loaded; 0 until it is known. */
+  /** The offset at which the initial load is complete, or 0 until that is known. */
   get loadOffset(): number {
     return this.opened?.endOffset ?? 0
   }
 
-  /** Only when it is loaded. */
+  /** The schedule topic's metadata. Available only once `isLoaded` is true. */
   get metadata(): TopicMetadata {
     return this.opened?.metadata as TopicMetadata
   }
@@ -58,12 +61,15 @@ export class ScheduleLog {
     return this.ending.signal.aborted
   }
 
-  /** The waiting retries, or null if the target is no retry topic or its schedule is not loaded. */
+  /** Summarizes the waiting retries. Returns null if the target is not a retry topic, or its schedule is not loaded. */
   retries(): WaitingRetries | null {
     return this.isLoaded ? (this.failures?.summary(this.index, this.clock.reachedMs()) ?? null) : null
   }
 
-  /** Reads until `end` is called. Rejects if the topic cannot be read, or was truncated or re-created: then the index is of no use. */
+  /**
+   * Reads until `end` is called. Rejects if the topic is unreadable, truncated or recreated, which invalidates the
+   * index.
+   */
   async follow(): Promise<void> {
     try {
       await this.read()
@@ -106,7 +112,7 @@ export class ScheduleLog {
     }
   }
 
-  /** Resolves with the first offset. */
+  /** Opens the topic, and resolves with its first offset. */
   private async open(): Promise<number> {
     const { client, topic } = this
     const { signal } = this.ending
@@ -133,7 +139,10 @@ export class ScheduleLog {
   }
 }
 
-/** An invalid record is due at once, so that it becomes a dead letter. Only brokers of Millrace refuse it. */
+/**
+ * Returns a record's due time. An invalid record is due at once, so that it becomes a dead letter. Only Millrace
+ * brokers reject such records when they are produced.
+ */
 export function dueTime(record: BatchRecord): number {
   const scheduled = readScheduled(record)
   return typeof scheduled === 'string' ? record.timestamp : scheduled.dueMs

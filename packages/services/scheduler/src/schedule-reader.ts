@@ -13,22 +13,22 @@ export interface ScheduleReadOptions {
   /** Reading ends when more records than this are waiting. Each takes about 40 bytes. Default: no limit. */
   readonly maxRecords?: number
   readonly signal?: AbortSignal | undefined
-  /** Counts offsets. */
+  /** Reports the progress of reading, measured in offsets. */
   readonly onProgress?: (progress: { readonly read: number; readonly total: number }) => void
 }
 
-/** The end of a schedule topic that was not read. It may schedule further records, and remove or replace those that were read. */
+/** The unread tail of a schedule topic. It may add records, and cancel or replace those that were read. */
 export interface UnreadPart {
   readonly offsets: number
-  /** The limit that was reached, or an open transaction, which hides all records after its first. */
+  /** Why reading stopped: a limit was reached, or an open transaction hides the later records. */
   readonly reason: 'timeout' | 'max-records' | 'open-transaction'
 }
 
-/** The figures of a schedule. Times are milliseconds since the Unix epoch, and null if no record waits. */
+/** Statistics of a schedule. Times are epoch milliseconds, or null if no record is waiting. */
 export interface ScheduleSummary {
   readonly topic: string
   readonly waiting: number
-  /** The waiting records for which `isOverdue` holds. */
+  /** The number of waiting records that are overdue (see `isOverdue`). */
   readonly overdue: number
   readonly firstDueMs: number | null
   readonly lastDueMs: number | null
@@ -37,23 +37,23 @@ export interface ScheduleSummary {
 
 /** A waiting record. Its key, value and headers are those that will be delivered. */
 export interface ScheduleEntry {
-  /** The target. */
+  /** The topic to which the record will be delivered. */
   readonly topic: string
   readonly scheduleId: string
   readonly dueMs: number
   readonly scheduledMs: number
-  /** Null if it is chosen at the delivery. */
+  /** The target partition, or null if it is chosen at delivery. */
   readonly partition: number | null
-  /** Null for the time of the delivery. */
+  /** The record's timestamp, or null to use the delivery time. */
   readonly timestamp: number | null
-  /** Why it is invalid, and will become a dead letter; otherwise null. */
+  /** Why the record is invalid and will become a dead letter, or null if it is valid. */
   readonly problem: string | null
   readonly key: Uint8Array | null
   readonly value: Uint8Array | null
   readonly headers: readonly RecordHeader[]
 }
 
-/** The transactions of a scheduler are much shorter. */
+/** How long to wait for an open transaction. The scheduler's own transactions end much sooner. */
 const TRANSACTION_WAIT_MS = 3_000
 const OVERDUE_MS = 5_000
 
@@ -67,7 +67,7 @@ export function scheduledTargets(topics: readonly Pick<TopicMetadata, 'name'>[])
   return topics.flatMap(({ name }) => scheduleTarget(name) ?? [])
 }
 
-/** The committed records that wait for one topic. It follows the schedule topic until it is closed. */
+/** A view of the committed records that are scheduled for one topic. It stays up to date until it is closed. */
 export class ScheduleReader implements Disposable {
   readonly log: ScheduleLog
   private readonly payloads: Payloads
@@ -80,8 +80,10 @@ export class ScheduleReader implements Disposable {
   }
 
   /**
-   * Reads a schedule up to its end or a limit. The target must be one of `scheduledTargets`, because Millrace creates a schedule topic when a client asks
-   * for it by name. Rejects with the errors of the client, and with the reason of the signal.
+   * Reads a schedule up to its end or a limit. Rejects on client errors, or if the signal is aborted.
+   *
+   * `target` must come from `scheduledTargets`, because Millrace creates a missing schedule topic when it is requested
+   * by name.
    */
   static async open(client: Client, target: string, options: ScheduleReadOptions): Promise<ScheduleReader> {
     const reader = new ScheduleReader(client, target)
@@ -116,7 +118,7 @@ export class ScheduleReader implements Disposable {
     return { topic, waiting, overdue, ...times, unread: this.unread }
   }
 
-  /** The number of records that are due in each step. Those before the first step and after the last are not counted. */
+  /** Counts the records that are due in each time bucket. Records outside the buckets are ignored. */
   histogram({ startMs, stepMs, steps }: Readonly<Record<'startMs' | 'stepMs' | 'steps', number>>): number[] {
     const counts = Array.from({ length: steps }, () => 0)
     for (const dueMs of this.log.index.dueTimes()) {
@@ -131,7 +133,7 @@ export class ScheduleReader implements Disposable {
     for await (const record of this.records(limit)) yield toEntry(this.log.target, record)
   }
 
-  /** Like `entries`, but as they are in the schedule topic. Records that are scheduled meanwhile are left out. */
+  /** Like `entries`, but yields the raw records of the schedule topic. Omits records scheduled during the iteration. */
   async *records(limit: number): AsyncGenerator<WaitingRecord, void> {
     for (const indexed of this.log.index.due(Infinity, limit)) {
       const record = await this.fetch(indexed)
@@ -139,18 +141,18 @@ export class ScheduleReader implements Disposable {
     }
   }
 
-  /** Null if no record waits under this ID. */
+  /** Returns the due time for a schedule ID, or null if no such record is waiting. */
   dueMs(scheduleId: string): number | null {
     return this.log.index.get(Buffer.from(scheduleId))?.dueMs ?? null
   }
 
-  /** Null if no record waits under this ID. */
+  /** Returns the waiting record with this ID, or null. */
   async entry(scheduleId: string): Promise<ScheduleEntry | null> {
     const record = await this.record(scheduleId)
     return record && toEntry(this.log.target, record)
   }
 
-  /** Like `entry`, but as it is in the schedule topic. */
+  /** Like `entry`, but returns the raw record of the schedule topic. */
   async record(scheduleId: string): Promise<WaitingRecord | null> {
     const indexed = this.log.index.get(Buffer.from(scheduleId))
     return indexed && this.fetch(indexed)
@@ -188,7 +190,9 @@ export class ScheduleReader implements Disposable {
     if (!log.isLoaded) log.end()
   }
 
-  /** Null if compaction has removed the record, because it was delivered, cancelled or replaced since it was indexed. */
+  /**
+   * Fetches an indexed record. Returns null if it has since been delivered, cancelled or replaced, and compacted away.
+   */
   private async fetch(indexed: IndexEntry): Promise<WaitingRecord | null> {
     try {
       return (await this.payloads.read([indexed]))[0] ?? null

@@ -20,17 +20,17 @@ export interface StandaloneDeps extends SchedulerDeps {
   readonly readAcls: () => Promise<readonly Acl[] | null>
 }
 
-/** A target that matches the patterns. */
+/** The state of a target topic that matches the patterns. */
 interface Served {
-  /** Null until its schedule topic has been checked. */
+  /** The target's scheduler, or null until its schedule topic has been validated. */
   scheduler: TopicScheduler | null
-  /** The ID of that topic. */
+  /** The ID of the schedule topic. */
   topicId: string | null
   topicProblem: string | null
-  /** Before this time of the monotonic clock, a topic with a problem is not checked again. */
+  /** When to recheck the topic after a problem, on the monotonic clock. */
   retryAtMs: number
   aclProblem: string | null
-  /** The state that the log has last reported. */
+  /** The state that was last logged. */
   reported: string | null
 }
 
@@ -39,7 +39,7 @@ const TOPICS_INTERVAL_MS = 1_000
 const ACLS_INTERVAL_MS = 5_000
 const RETRY_MS = 5_000
 
-/** The brokers deliver scheduled records themselves. */
+/** Thrown on a Millrace cluster, whose brokers deliver scheduled records themselves. */
 class HostedError extends MillraceError {
   constructor() {
     super('REQUEST_REFUSED', 'This is a Millrace cluster, whose nodes deliver scheduled records themselves.', {
@@ -60,7 +60,7 @@ export class StandaloneScheduler {
   private readonly ending: Condition
   private readonly group: WorkGroup
   private shared = ''
-  /** Null without an authorizer; a text says why they are unknown. */
+  /** The cluster's ACLs, null if it has no authorizer, or a message that says why they are unknown. */
   private acls: readonly Acl[] | string | null = 'the ACLs have not been read'
   private end: { readonly error: unknown } | null = null
 
@@ -80,11 +80,14 @@ export class StandaloneScheduler {
     })
   }
 
-  /** Resolves when it has closed after `stop`. Rejects if it cannot read the ACLs at its start or join its group, and on a Millrace cluster. */
+  /**
+   * Runs until `stop` has completed. Rejects if the initial ACL read or joining the group fails, or if the cluster is
+   * Millrace.
+   */
   async run(): Promise<void> {
     void this.start().catch((error: unknown) => this.stop(error))
     await this.ending.until(() => this.end !== null)
-    // The other instances take over only after the last transactions.
+    // Finish the open transactions before leaving the group, which lets other instances take over.
     await Promise.all(Array.from(this.served.values(), async ({ scheduler }) => scheduler?.close()))
     await this.group.close({ timeoutMs: RETRY_MS })
     if (this.end?.error !== null) throw this.end?.error
@@ -151,7 +154,7 @@ export class StandaloneScheduler {
     this.update()
   }
 
-  /** `*` leaves out the topics of brokers and tools, whose names begin with an underscore. */
+  /** Whether a topic matches a pattern. `*` excludes names that begin with an underscore, except retry topics. */
   private matches(target: string): boolean {
     const matchesPattern = (pattern: string): boolean => {
       if (pattern === '*') return !target.startsWith('_') || isRetryTopic(target)
@@ -160,7 +163,10 @@ export class StandaloneScheduler {
     return scheduleTargetProblem(target) === null && this.patterns.some(matchesPattern)
   }
 
-  /** Starts the scheduler of a target, unless it runs. Nothing is created while the ACLs are unsafe, so that sends fail. */
+  /**
+   * Starts a target's scheduler if it is not running. While the ACLs are unsafe, the schedule topic is not created, so
+   * attempts to schedule fail.
+   */
   private async serve(target: string, topics: ReadonlyMap<string, TopicMetadata>): Promise<void> {
     const { client, clock } = this.deps
     const served = this.served.get(target) ?? this.add(target)
@@ -222,20 +228,24 @@ export class StandaloneScheduler {
   }
 }
 
-/** Only Millrace lists schedule topics as internal. */
+/** Throws on a Millrace cluster, which is recognized by listing schedule topics as internal. */
 function refuseIfHosted({ name, internal }: TopicMetadata): void {
   if (internal && scheduleTarget(name) !== null) throw new HostedError()
 }
 
 async function createScheduleTopic(client: Client, target: string): Promise<TopicMetadata> {
-  // A broker of Apache Kafka that was down for longer than this can serve records whose tombstones it has missed.
+  // Keep tombstones for a week. An Apache Kafka broker that is down for longer can miss them, and serve removed records
+  // again.
   const overrides = { 'delete.retention.ms': String(7 * 86_400_000) }
   const created = await ensureCompanion(client, scheduleTopic(target), { from: target, overrides })
   refuseIfHosted(created)
   return created
 }
 
-/** Retention would delete waiting records, and only partition 0 is read. */
+/**
+ * Rejects a schedule topic with several partitions (only partition 0 is read) or with retention (which would delete
+ * waiting records).
+ */
 async function checkScheduleTopic({ admin }: Client, { name, partitions }: TopicMetadata): Promise<void> {
   if (partitions.length !== 1)
     throw new Error(

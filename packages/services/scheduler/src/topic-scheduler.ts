@@ -18,19 +18,24 @@ export interface ScheduleStatus {
   readonly topic: string
   /** Whether this scheduler delivers. Otherwise it is a standby. */
   readonly isActive: boolean
-  /** False while it reads the schedule topic after its start. Until then, `waiting` and `overdueMs` say nothing. */
+  /**
+   * Whether the initial read of the schedule topic is complete. Until then, `waiting` and `overdueMs` are meaningless.
+   */
   readonly isLoaded: boolean
-  /** The offset up to which it has read the schedule topic. */
+  /** The offset up to which the schedule topic has been read. */
   readonly position: number
   readonly waiting: number
   readonly indexBytes: number
-  /** For how long the first record has been due, even behind an open transaction; null if none is. */
+  /** How long the earliest record has been due, including records behind an open transaction. Null if none is due. */
   readonly overdueMs: number | null
-  /** Whether a record is due that no open transaction hides. */
+  /** Whether any record is due, excluding those behind an open transaction. */
   readonly hasDueRecords: boolean
-  /** The retries of a group, without the error message. Null unless this is the loaded schedule of a retry topic. */
+  /**
+   * A summary of a group's waiting retries, without the error message. Null unless the target is a retry topic and its
+   * schedule is loaded.
+   */
   readonly retries: WaitingRetries | null
-  /** Counts since its start. */
+  /** The number of records delivered since the scheduler started. */
   readonly delivered: number
   readonly deadLetters: number
   /** Why the last attempt has failed; null after a success. */
@@ -38,11 +43,14 @@ export interface ScheduleStatus {
 }
 
 const BACKOFF = { first: 20, max: 1_000 }
-/** A new leader or coordinator makes a few attempts fail. */
+/** This many consecutive failures are normal during a leader or coordinator change, and are not logged. */
 const USUAL_FAILURES = 5
-/** The wall clock may jump, so no wait for a due time is longer. */
+/** The longest sleep before due times are rechecked, because the wall clock may jump. */
 const MAX_WAIT_MS = 1_000
-/** The time that a predecessor gets to commit its last transaction. An abort would show `read_uncommitted` consumers its records twice. */
+/**
+ * How long the previous scheduler gets to commit before it is fenced. After an abort, `read_uncommitted` consumers
+ * would see its records twice.
+ */
 const HANDOVER_MS = 250
 const CLOSE_TIMEOUT_MS = 2_000
 const BLOCKED = 'an open transaction blocks the schedule (millrace transaction list)'
@@ -56,7 +64,7 @@ export class TopicScheduler {
   private log: ScheduleLog
   private blocked: BlockedRecords | null = null
   private dispatcher: Dispatcher | null = null
-  /** From when it may deliver, by the monotonic clock; null for a standby. */
+  /** When this scheduler may start delivering, on the monotonic clock. Null for a standby. */
   private activeFrom: number | null
   private failure: { readonly message: string; readonly count: number } | null = null
   private isClosed = false
@@ -96,7 +104,10 @@ export class TopicScheduler {
     return this.log.index.size
   }
 
-  /** Two active schedulers of a topic fence each other, but deliver nothing twice. */
+  /**
+   * Switches between active and standby. If two schedulers are active at once, they fence each other but deliver
+   * nothing twice.
+   */
   setActive(isActive: boolean): void {
     if (isActive === (this.activeFrom !== null)) return
     this.activeFrom = isActive ? this.deps.clock.now() + HANDOVER_MS : null
@@ -133,7 +144,7 @@ export class TopicScheduler {
       try {
         await this.step(log)
       } catch (error) {
-        // Its producer may be fenced.
+        // Discard the dispatcher, because its producer may be fenced.
         await this.closeDispatcher()
         if (error instanceof StaleIndexError) log.end()
         await this.failed(error)
@@ -159,7 +170,7 @@ export class TopicScheduler {
     return this.idle(log, () => isInterrupted() || log.index.nextDueMs < nextDueMs, timeoutMs)
   }
 
-  /** A failure is over when there is nothing to deliver, and the log can still be read a moment later. */
+  /** Waits while nothing is due. Clears an earlier failure if the log is still readable a moment later. */
   private async idle(log: ScheduleLog, isOver: () => boolean, timeoutMs: number): Promise<void> {
     await log.changes.until(isOver, this.failure === null ? timeoutMs : Math.min(timeoutMs, MAX_WAIT_MS))
     if (!log.hasEnded) this.failure = null
@@ -185,7 +196,7 @@ export class TopicScheduler {
   private async failed(error: unknown): Promise<void> {
     const count = (this.failure?.count ?? 0) + 1
     this.failure = { message: errorMessage(error), count }
-    // About once a minute while it lasts.
+    // Warn about once a minute while the failure lasts.
     if (count % 60 === USUAL_FAILURES + 1)
       this.deps.log.warn({ topic: this.target, error }, 'cannot deliver scheduled records; retrying')
     await this.closing.until(() => this.isClosed, exponentialBackoff(BACKOFF, count - 1))

@@ -1,4 +1,4 @@
-// What the scheduler asks and changes about topics.
+// The scheduler's admin requests for describing and creating topics.
 import { companionConfigs, ErrorCode, scheduleTopic, undeliverableTopic } from '@millrace/base'
 import { type Client, KafkaError, type TopicMetadata } from '@millrace/client'
 import { inheritedReplicationFactor, withOriginalReplicas } from '@millrace/client/internal'
@@ -13,7 +13,7 @@ export interface Target {
 
 /** Null if the topic does not exist. */
 export async function describeTarget(client: Client, topic: string): Promise<Target | null> {
-  // This call keeps asking for three seconds, because one broker may not know a new topic yet.
+  // This call retries for three seconds, because a broker may not know a new topic yet.
   const metadata = await unlessCode(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, client.metadata(topic, { refresh: true }))
   if (metadata === null) return null
   const configs = new Map((await client.admin.topicConfigs(topic)).map(({ name, value }) => [name, value]))
@@ -37,8 +37,8 @@ export async function describeTarget(client: Client, topic: string): Promise<Tar
 }
 
 /**
- * Creates a companion that inherits from the topic `from`, unless it exists. It uses no cached metadata, because an
- * operator may delete the companion. Only a missing one needs the permission to create it.
+ * Creates a missing companion topic, with settings inherited from `from`. Bypasses the metadata cache, because an
+ * operator may have deleted the topic. Needs the Create permission only if the topic is missing.
  */
 export async function ensureCompanion(
   client: Client,
@@ -60,7 +60,10 @@ export async function ensureCompanion(
   return client.metadata(name, { refresh: true })
 }
 
-/** The dead letter topic inherits from the schedule, because on Apache Kafka that can outlive its target. */
+/**
+ * Creates the dead letter topic. It inherits from the schedule topic, because on Apache Kafka the target may no longer
+ * exist.
+ */
 export async function ensureDeadLetterTopic(client: Client, target: string): Promise<void> {
   await ensureCompanion(client, undeliverableTopic(target), { from: scheduleTopic(target) })
 }

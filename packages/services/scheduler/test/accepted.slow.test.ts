@@ -1,4 +1,4 @@
-// Whatever the send has accepted is delivered, and what could not be delivered is refused at the send.
+// Every accepted record must be delivered, so undeliverable records must be rejected when they are sent.
 import { randomBytes } from 'node:crypto'
 import { createTestCluster } from '@millrace/testing'
 import { afterAll, expect, test } from 'vitest'

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 const SCHEDULE = '__scheduled.mail'
 const DEAD_LETTERS = '__undeliverable.mail'
 
-/** Waiting records without a key then become dead letters. */
+/** Makes the target compacted, so that waiting records without a key become dead letters. */
 const compact = ({ client }: TestCluster) => client.admin.alterTopicConfigs('mail', { 'cleanup.policy': 'compact' })
 
 test('the dead letter topic gets the replication factor that the schedule has at that time', async () => {
@@ -39,6 +39,6 @@ test('a deleted dead letter topic is created again, without aborted copies of ot
   await admin.deleteTopic(DEAD_LETTERS)
   await cluster.advance('1m')
   await cluster.records('mail', { count: 1 })
-  // One record and one marker.
+  // The target has one record and one transaction marker, and so no aborted copies.
   expect(await admin.partitionOffsets([{ topic: 'mail', partition: 0 }], 'latest')).toEqual([2])
 })

@@ -228,7 +228,7 @@ test('a delivery waits for the transactions that were open before it, and not fo
   }
   await cluster.client.producer().send({ topic, value: 'due', deliverAfter: '10m' })
   const commitFirst = await open(`${topic}-1`)
-  // `advance` would wait for the delivery.
+  // Do not await `advance`, because it waits for the delivery.
   void cluster.advance('10m')
   const end = async () =>
     (await cluster.client.admin.partitionOffsets([{ topic: schedule, partition: 0 }], 'latest'))[0]

@@ -45,7 +45,10 @@ describe.each(['consumer', 'queue'] as const)('retry.delays of a %s', (kind) => 
       if (record.value === 'failing') throw new Error('down')
       if (record.value === 'final') throw new NonRetriableError('invalid')
     }
-    /** The clock moves only between two workers, so that no session expires. */
+    /**
+     * Runs a worker until `isDone` resolves. The test advances the clock only between workers, so that no session
+     * expires.
+     */
     const workUntil = async (isDone: () => Promise<unknown>) => {
       const options = { group, topics: [topic], value: json<string>() }
       const worker = kind === 'queue' ? client.queue(options) : client.consumer(options)
@@ -59,7 +62,7 @@ describe.each(['consumer', 'queue'] as const)('retry.delays of a %s', (kind) => 
     await workUntil(() => expect.poll(() => calls, WAIT).toHaveLength(3))
     expect(calls).toEqual([call('failing', 0, 1), call('final', 1, 1), call('healthy', 2, 1)])
     await cluster.advance('10m')
-    // The first retry, its tombstone, and the second retry.
+    // Wait for three records: the first retry, its tombstone, and the second retry.
     await workUntil(() => cluster.records(`__scheduled.${retryTopic(group)}`, { count: 3 }))
     await cluster.advance('59m')
     expect(await cluster.records(retryTopic(group))).toHaveLength(1)

@@ -2,7 +2,7 @@ import type { Acl } from '@millrace/client'
 import { expect, test } from 'vitest'
 import { scheduleAclProblem } from '../src/schedule-acls.ts'
 
-/** From `allow ann write t 10.0.0.1`. `s` is the schedule topic of `t`. */
+/** Parses an ACL such as `allow ann write t 10.0.0.1`. The topic `s` stands for the schedule topic of `t`. */
 function toAcl(text: string): Acl {
   const [permission, user, operation, topic = '', host = '*'] = text.split(' ')
   const name = topic === 's' ? '__scheduled.t' : topic

@@ -12,7 +12,7 @@ test.each([3, 300, 6_000])(`random changes of %i IDs leave the entries of a map,
   const model = new Map<number, IndexEntry>()
   let offset = 2 ** 40
   for (let phase = 0; phase < 6 * inject('depth'); phase++) {
-    // Shards grow and shrink.
+    // Vary the share of removals, so that shards both grow and shrink.
     const removals = draw.pick([5, 50, 95])
     for (let step = 0; step < 2 * ids; step++) {
       const number = draw.between(0, ids)

@@ -11,7 +11,7 @@ const HOUR_MS = 3_600_000
 const LIMITS = { timeoutMs: 120_000 }
 
 let topics = 0
-/** A new topic with a record for each ID, one hour apart. */
+/** Creates a topic, and schedules a record for each ID, one hour apart. */
 async function scheduled(...ids: string[]): Promise<string> {
   const topic = `topic-${++topics}`
   await client.admin.createTopic({ name: topic })
@@ -92,7 +92,7 @@ test.each(['1048588', '4000'])(
     vi.spyOn(reader, 'records').mockImplementation(async function* () {
       yield* stale
     })
-    // Only the claim notices this cancellation.
+    // Hide the cancellation from the first index lookup, so that only the claim can detect it.
     vi.spyOn(index, 'get').mockReturnValueOnce(first)
     expect(await collect(releaseAll(client, reader))).toEqual([expect.any(Number), 2_498])
     expect((await cluster.records(topic, { count: 2_498 })).map(({ value }) => value)).toEqual(ids.slice(2))

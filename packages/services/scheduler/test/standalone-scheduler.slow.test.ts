@@ -1,4 +1,4 @@
-// The nodes deliver nothing here, and the scheduler's client lists no topic as internal, as on Apache Kafka.
+// These tests imitate Apache Kafka: the nodes deliver nothing, and the scheduler's client lists no topic as internal.
 import { Exposition } from '@millrace/base'
 import { type Acl, createClient, type TopicMetadata } from '@millrace/client'
 import { createTestCluster } from '@millrace/testing'
@@ -16,7 +16,7 @@ const send = (topic: string, value: string) => cluster.client.producer().send({ 
 const values = async (topic: string, count = 0) => (await cluster.records(topic, { count })).map(({ value }) => value)
 const DELIVERING = 'delivering scheduled records'
 
-/** `states` has the last line of the log for each topic. */
+/** Starts a standalone scheduler. The returned `states` has its last log line for each topic. */
 function start(patterns: readonly string[], readAcls: StandaloneDeps['readAcls'] = async () => null) {
   const client = createClient(cluster.connection)
   const external = (topic: TopicMetadata): TopicMetadata => ({ ...topic, internal: false })
@@ -99,7 +99,7 @@ test('a schedule topic with retention or several partitions is refused', async (
 
 test('companions that a scheduler creates inherit min.insync.replicas', async () => {
   await admin.createTopic({ name: 'durable', configs: { 'min.insync.replicas': '2' } })
-  // The nodes create no companion for a missing target, like Apache Kafka for any target.
+  // Use a nonexistent target, so that the nodes do not create the companions themselves. Apache Kafka never does.
   for (const name of ['__scheduled.gone', '__undeliverable.gone']) {
     await ensureCompanion(cluster.client, name, { from: 'durable' })
     expect(await admin.topicConfigs(name)).toContainEqual(

@@ -3,7 +3,7 @@ import type { Series } from '@millrace/diagnostics'
 import { lineThrough } from './spark.ts'
 import { timeTicks } from './time-ticks.ts'
 
-/** The lines stretch with the page, in these units. Texts do not. */
+/** The chart's size in SVG units. Lines stretch with the page, but labels keep their size. */
 const WIDTH = 1_000
 const HEIGHT = 100
 /** The share of the height that a label needs. */
@@ -21,7 +21,7 @@ export interface LineChart {
   readonly marks?: readonly Mark[]
 }
 
-/** Values from 0 to `top`, with a text at some of them. */
+/** A y axis from 0 to `top`, with labeled levels. */
 export interface Scale {
   readonly top: number
   readonly levels: readonly { readonly value: number; readonly text: string }[]
@@ -31,16 +31,16 @@ export interface ChartLine {
   readonly series: Series
   /** The label at the end of the line. */
   readonly text: string
-  /** `a`: what the chart is about. `e`: a problem. */
+  /** The line's color: `a` highlights the subject of the chart, and `e` marks a problem. */
   readonly tone: 'a' | 'e' | ''
   /** Where the line is expected to go from its last value. */
   readonly forecast?: { readonly atMs: number; readonly value: number } | null
 }
 
-/** Something that happened at one time. */
+/** An event that is marked on the time axis. */
 export interface Mark {
   readonly atMs: number
-  /** Null if the time below the chart says it. */
+  /** The mark's label, or null if the time axis already labels it. */
   readonly text: string | null
 }
 
@@ -70,7 +70,7 @@ export function lineChart(chart: LineChart): Markup {
   </figure>`
 }
 
-/** On the side of the mark that has more room. */
+/** Renders a mark's label on whichever side has more room. */
 function markText(x: number, text: string): Markup {
   const isLate = x > WIDTH / 2
   return html`<text class="${isLate ? 'y' : ''}" x="${toPercent(x)}" dx="${isLate ? -5 : 5}" dy="12">${text}</text>`
@@ -97,7 +97,7 @@ function drawnLines(chart: LineChart): readonly DrawnLine[] {
   return drawn.map((line, at) => ({ ...line, labelY: labels[at] ?? 0 }))
 }
 
-/** Where times and values are in the chart. */
+/** Returns functions that map times and values to chart coordinates. */
 function projection({ fromMs, toMs, scale }: LineChart): { x(ms: number): number; y(value: number): number } {
   return {
     x: (ms) => (WIDTH * (ms - fromMs)) / (toMs - fromMs),

@@ -12,7 +12,7 @@ export function numberScale(max: number): Scale {
   return { top: step * LEVELS, levels: values.map((value) => ({ value, text: String(value) })) }
 }
 
-/** A scale for bytes up to `max`, whose texts are numbers of `unit`. */
+/** Returns a scale for up to `max` bytes, labeled in multiples of `unit`. */
 export function byteScale(max: number): Scale & { readonly unit: string } {
   const { top, levels } = numberScale(max)
   const power = Math.min(SIZE_UNITS.length - 1, Math.floor(Math.log10(top * 1.001) / 3))
@@ -23,7 +23,6 @@ export function byteScale(max: number): Scale & { readonly unit: string } {
   }
 }
 
-/** A scale from 0 to 100 %. */
 export const SHARE_SCALE: Scale = {
   top: 1,
   levels: [

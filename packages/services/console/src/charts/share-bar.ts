@@ -9,7 +9,7 @@ export function shareBar(share: number, tone: 'a' | 'e' | '' = ''): Markup {
   </svg>`
 }
 
-/** `91 %`. A small value is not rounded to zero. */
+/** Formats a fraction as a percentage, such as `91 %`. Small values are not rounded to zero. */
 export function shareText(share: number): string {
   const percent = 100 * share
   return percent > 0 && percent < 1 ? '< 1 %' : `${Math.round(percent)} %`

@@ -5,7 +5,7 @@ const MINUTE = 60_000
 const DAY = 1_440 * MINUTE
 const STEPS = [1, 5, 10, 15, 30, 60, 120, 180, 360, 720, 1_440].map((minutes) => minutes * MINUTE)
 const MAX_TICKS = 5
-/** The share of the width that a text needs. */
+/** The fraction of the chart's width that a label needs. */
 const TEXT = 0.12
 
 export interface Span {
@@ -16,7 +16,10 @@ export interface Span {
 
 const SHORT_PASTS = [5, 15]
 
-/** Where a chart of the last hour begins, and the words for it. A console that has just started shows less, so that its lines fill the chart. */
+/**
+ * Returns the start and the caption of a chart of the last hour. A recently started console uses a shorter span, so
+ * that its lines fill the chart.
+ */
 export function historyWindow(
   lines: readonly Series[],
   nowMs: number,
@@ -44,7 +47,7 @@ export function timeTicks({ fromMs, toMs, nowMs }: Span): readonly { readonly at
   return isAhead ? [{ atMs: nowMs, text: 'now' }, ...round] : round
 }
 
-/** A day has its name at its beginning. */
+/** Formats a tick as a time of day, or as the day's name at midnight. */
 function laterText(ms: number, step: number): string {
   if (ms % DAY !== 0) return timeText(ms).slice(0, 5)
   const parts = step > DAY ? ({ day: 'numeric', month: 'short' } as const) : ({ weekday: 'short' } as const)

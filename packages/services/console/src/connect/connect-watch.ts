@@ -10,7 +10,7 @@ import { SourceTopics } from './source-topics.ts'
 const EVERY_MS = 10_000
 const FRESH_MS = 2_000
 const WAIT_MS = 1_000
-/** Any user who may join groups can create any number of them. */
+/** Limits how many worker groups are polled, since any user who may join groups could create any number of them. */
 const MAX_GROUPS = 100
 /** The max number of workers of a group that are tried. */
 const MAX_ADDRESSES = 3
@@ -21,9 +21,9 @@ export interface ProgramWatches {
   readonly topologies: Topologies
 }
 
-/** Workers that share their connectors. */
+/** A group of Connect workers and their connectors. */
 export interface ConnectCluster {
-  /** Their group; null if the operator configured their URL. */
+  /** The workers' group ID, or null if the operator configured their URL. */
   readonly group: string | null
   /** The worker that responded. */
   readonly address: WorkerAddress
@@ -42,14 +42,14 @@ export interface ConnectWatchDeps {
 /** Tracks the state of all connectors. It polls the configured workers, or else the members of Kafka Connect groups. */
 export class ConnectWatch {
   clusters: readonly ConnectCluster[] = []
-  /** Workers that could not be asked. */
+  /** The workers that could not be reached. */
   gaps: readonly Gap[] = []
   private readonly deps: ConnectWatchDeps
   private readonly given: readonly WorkerAddress[]
-  /** By group. Workers advertise no URL during a rebalance. */
+  /** The last known worker addresses of each group, cached because workers advertise no URL during a rebalance. */
   private readonly known = new Map<string, readonly WorkerAddress[]>()
   private readonly sources = new SourceTopics()
-  /** By workers: when failures were seen first, by connector and task. */
+  /** When each failure was first seen, keyed by Connect cluster and then by connector and task. */
   private readonly failures = new Map<string, ReadonlyMap<string, number | null>>()
   private refreshing: Promise<void> | null = null
   private refreshedMs = -Infinity
@@ -69,14 +69,14 @@ export class ConnectWatch {
     this.timer = null
   }
 
-  /** Resolves when the workers were asked since this call began. */
+  /** Polls the workers. The result is never older than the start of this call. */
   async refresh(): Promise<void> {
     await this.refreshing
     this.refreshing ??= this.readAll().finally(() => (this.refreshing = null))
     return this.refreshing
   }
 
-  /** For a page: polls again if the state is stale. Slow workers delay it by at most a second, except the first time. */
+  /** Polls again if the state is stale. After the first poll, a page waits at most a second for slow workers. */
   async upToDate(): Promise<void> {
     if (performance.now() - this.refreshedMs < FRESH_MS) return
     const refreshing = this.refresh()
@@ -130,7 +130,10 @@ export class ConnectWatch {
     return this.known.get(group) ?? []
   }
 
-  /** Every worker knows all connectors, so the first response is enough. Null for a group without workers. */
+  /**
+   * Reads the connectors from the first worker that responds, since each knows them all. Returns null for a group
+   * without workers.
+   */
   private async readCluster(group: string | null, addresses: readonly WorkerAddress[]): Promise<ConnectCluster | null> {
     let problem: unknown = null
     for (const address of addresses.slice(0, MAX_ADDRESSES)) {
@@ -147,7 +150,10 @@ export class ConnectWatch {
     return null
   }
 
-  /** Omits the connectors of unresponsive workers, but keeps the times at which their tasks failed. */
+  /**
+   * Returns the findings for failed connectors and tasks. Unresponsive workers are skipped, but their failure times are
+   * remembered.
+   */
   private findings(groups: readonly (string | null)[]): readonly Finding[] {
     for (const workers of this.failures.keys())
       if (this.given.length === 0 && !groups.includes(workers)) this.failures.delete(workers)
@@ -160,7 +166,7 @@ export class ConnectWatch {
         const itself = connector.state === 'FAILED' ? [{ id: null, trace: connector.trace }] : []
         return [...itself, ...failedTasks(connector)].map(({ id, trace }) => {
           const key = `${name}/${id}`
-          // What had failed before these workers were asked for the first time has failed at an unknown time.
+          // A failure that already exists at the first poll has no known start time.
           const known = before === undefined ? null : before.get(key)
           const sinceMs = known === undefined ? Date.now() : known
           failures.set(key, sinceMs)

@@ -8,26 +8,26 @@ const MAX_TRACE = 64 << 10
 export interface RunStatus {
   /** `RUNNING`, `PAUSED`, `STOPPED`, `FAILED`, `UNASSIGNED` or `RESTARTING`. */
   readonly state: string
-  /** `host:port` of the worker that runs it. */
+  /** The `host:port` of the assigned worker. */
   readonly worker: string
-  /** The error of a failed one with its causes, as its worker has reported it. */
+  /** The stack trace that the worker reports for a failure, including its causes. */
   readonly trace: string | null
   /** The status detail that a Millrace task reports. */
   readonly detail: string | null
 }
 
 export interface TaskState extends RunStatus {
-  /** Zero-based, as in Kafka Connect. */
+  /** The task number, starting at 0 as in Kafka Connect. */
   readonly id: number
 }
 
 export interface ConnectorState extends RunStatus {
   readonly name: string
   readonly kind: 'source' | 'sink' | 'unknown'
-  /** What it connects with Kafka, such as `PostgreSQL, shop`. */
+  /** The external system, such as `PostgreSQL, shop`. */
   readonly outside: string
   readonly tasks: readonly TaskState[]
-  /** The topics that its configuration names. A source finds out others while it runs. */
+  /** The topics named in the connector's configuration. A source may discover more at run time. */
   readonly topics: readonly string[]
   /** The consumer group of a sink. */
   readonly group: string | null
@@ -45,7 +45,7 @@ export function parseConnectors(answer: unknown): readonly ConnectorState[] {
 
 function parseConnector(name: string, { status, info }: Fields): ConnectorState {
   const { connector, tasks, type } = asObject(status)
-  // The configuration can have passwords. Nothing else of it is kept.
+  // Keep only these few settings, because the configuration can contain passwords.
   const config = asObject(asObject(info)['config'])
   const kind = type === 'source' || type === 'sink' ? type : 'unknown'
   const listed = asString(config['topics'] ?? config['kafka.topic'] ?? config['topic'])
@@ -87,7 +87,6 @@ function asString(value: unknown): string {
   return typeof value === 'string' ? value : ''
 }
 
-/** The tasks that have failed. */
 export function failedTasks({ tasks }: Pick<ConnectorState, 'tasks'>): readonly TaskState[] {
   return tasks.filter(({ state }) => state === 'FAILED')
 }

@@ -1,4 +1,4 @@
-/** Words in the names of connector classes, and what they connect. */
+/** Maps words in connector class names to the names of external systems. */
 const SYSTEMS: readonly (readonly [word: RegExp, name: string])[] = [
   [/postgres/, 'PostgreSQL'],
   [/mysql/, 'MySQL'],
@@ -31,7 +31,7 @@ const LOCATION_KEYS = [
 ]
 const MAX_CHARACTERS = 60
 
-/** What a connector connects with Kafka: `S3, shop-archive`. */
+/** Describes a connector's external system, such as `S3, shop-archive`. */
 export function describeExternalSystem(config: Readonly<Record<string, unknown>>): string {
   const given = config['connector.class']
   const name = typeof given === 'string' ? (given.split('.').at(-1) ?? '') : ''

@@ -4,7 +4,7 @@ import type { WorkerAddress } from './worker-addresses.ts'
 
 const VALID_MS = 60_000
 const CONCURRENCY = 8
-/** Further sources show only the topics of their configuration. */
+/** Limits how many sources are queried for their active topics. The rest show only their configured topics. */
 const MAX_SOURCES = 300
 
 /** The topics that sources write. Workers track them at run time, and report them for one connector at a time. */
@@ -31,7 +31,7 @@ export class SourceTopics {
     })
   }
 
-  /** Operators can disable this (`topic.tracking.enable`). Then only the configuration is used. */
+  /** Reads a source's active topics. If `topic.tracking.enable` is off, only its configured topics are shown. */
   private async read(address: WorkerAddress, name: string): Promise<void> {
     const answer = await requestWorker(address, { path: `/connectors/${encodeURIComponent(name)}/topics` }).catch(
       () => null,

@@ -2,7 +2,7 @@ import { AuthorizationError, type Client, findAuthorizationError } from '@millra
 import { asObject } from './connector-state.ts'
 
 const VALID_MS = 60_000
-/** So soon a granted ACL applies. */
+/** How long a denial is cached, so that a newly granted ACL takes effect soon. */
 const DENIED_MS = 10_000
 const READ_MS = 3_000
 const CONCURRENCY = 8
@@ -21,7 +21,7 @@ export function topologyTopic(application: string): string {
 
 export interface KnownTopologies {
   readonly topics: ReadonlyMap<string, ApplicationTopics>
-  /** Why the user may not read the others, by application. */
+  /** The error for each application whose topology the user may not read. */
   readonly denied: ReadonlyMap<string, Error>
 }
 
@@ -31,7 +31,10 @@ interface Entry {
   readonly untilMs: number
 }
 
-/** Knows which topics stream applications read and write, as far as each user may read that. Applications of other libraries do not store it. */
+/**
+ * Caches, per user, which topics each streams application reads and writes. Applications built with other libraries
+ * store no topology.
+ */
 export class Topologies {
   private readonly byClient = new WeakMap<Client, Map<string, Entry>>()
 
@@ -66,7 +69,7 @@ export class Topologies {
     }
   }
 
-  /** The last record has the present topology. */
+  /** Reads the current topology, which is the last record of the application's topology topic. */
   private async read(client: Client, application: string): Promise<ApplicationTopics | null> {
     const topic = topologyTopic(application)
     const signal = AbortSignal.timeout(READ_MS)
@@ -80,7 +83,7 @@ export class Topologies {
   }
 }
 
-/** Reads the description of a topology. */
+/** Extracts the input and output topics from a topology description. */
 export function parseTopics(description: unknown): ApplicationTopics {
   const { parts, globalTables, internalTopics } = asObject(description)
   const internal = new Set(asArray(internalTopics).map((one) => asObject(one)['name']))

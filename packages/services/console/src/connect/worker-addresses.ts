@@ -2,17 +2,16 @@ import { isIP } from 'node:net'
 import { credentialsInUrl } from '@millrace/base'
 import type { Client, Coordinator, GroupMember } from '@millrace/client'
 
-/** Where a Kafka Connect worker is reached. */
 export interface WorkerAddress {
-  /** The URL of its REST API, without credentials. */
+  /** The URL of the worker's REST API, without credentials. */
   readonly url: URL
-  /** The host to connect to, overriding that of the URL. Null: the host of the URL. */
+  /** The host to connect to, or null to use the host in the URL. */
   readonly host: string | null
   /** `user:password`, if the operator has given one. */
   readonly login: string | null
 }
 
-/** URLs from the console's settings, such as `http://ada:PASSWORD@connect-1:8083`. */
+/** Parses a URL from the console's settings, such as `http://ada:PASSWORD@connect-1:8083`. */
 export function givenAddress(text: string): WorkerAddress {
   const url = new URL(text)
   const login = credentialsInUrl(url)
@@ -33,8 +32,8 @@ export async function discoverWorkers(client: Client, group: string): Promise<re
 }
 
 /**
- * The machine from which a worker has joined its group. Only this one is asked, so that nobody who can join a group can point the console at other machines.
- * A worker on the machine of its coordinator may have joined through the loopback interface.
+ * Returns the host from which a worker joined its group. The console contacts only this host, so that a group member
+ * cannot direct it to other machines. A loopback address stands for the coordinator's host.
  */
 export function workerHost({ host }: Pick<GroupMember, 'host'>, coordinator: Pick<Coordinator, 'host'>): string {
   const address = host.replace(/^\//, '').replace(/^::ffff:/, '')
@@ -42,8 +41,8 @@ export function workerHost({ host }: Pick<GroupMember, 'host'>, coordinator: Pic
 }
 
 /**
- * The URL in a worker's member metadata. Kafka Connect starts with a version and the URL; Millrace workers put JSON in the user data of a
- * consumer's subscription. Null if there is none.
+ * Returns the URL in a worker's member metadata, or null. Kafka Connect's metadata starts with a version and the URL.
+ * Millrace workers put JSON in the user data of a consumer subscription.
  */
 export function parseWorkerUrl(metadata: Uint8Array): URL | null {
   const bytes = Buffer.from(metadata)

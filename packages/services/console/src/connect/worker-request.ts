@@ -10,7 +10,7 @@ const MAX_MESSAGE = 300
 
 export interface WorkerRequest {
   readonly method?: 'GET' | 'POST' | 'PUT'
-  /** Such as `/connectors/orders/status`. */
+  /** The request path, such as `/connectors/orders/status`. */
   readonly path: string
   readonly timeoutMs?: number
 }

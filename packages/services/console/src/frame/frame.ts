@@ -13,14 +13,14 @@ const REFRESH_MS = 10_000
 export interface FrameOptions {
   readonly view: PageView
   readonly menuItem: MenuItem | null
-  /** Null if the cluster is known by its id. */
+  /** The cluster's display name, or null to show its ID. */
   readonly clusterName: string | null
-  /** Null until the cluster has been read, and for users who have not logged in. */
+  /** The snapshot, or null if the cluster has not been read yet or the user has not logged in. */
   readonly snapshot: ClusterSnapshot | null
   readonly problem: ClusterView['problem']
-  /** Null if users do not log in. */
+  /** The user's name, or null if login is disabled. */
   readonly user: string | null
-  /** What was just done. */
+  /** A confirmation of the change that the user just made. */
   readonly notice: string | null
   readonly assets: PageAssets
 }
@@ -54,7 +54,10 @@ function renderAge(snapshot: ClusterSnapshot | null): Markup | string {
   return html`<span class="${isOld ? 'warn' : ''}">As of ${timeText(snapshot.takenMs)} UTC</span>`
 }
 
-/** Any page can be incomplete while the console's own user lacks an ACL. The overview has these among its findings. */
+/**
+ * Renders warnings about the ACLs that the console's own user lacks, since any page may then be incomplete. The
+ * overview lists them as findings.
+ */
 function missingAcls({ findings }: ClusterSnapshot): readonly Markup[] {
   return findings
     .filter(({ kind }) => kind === 'acl-missing')

@@ -28,7 +28,7 @@ const CLUSTER: readonly Entry[] = [
   { menuItem: 'access', address: '/access', name: 'ACLs', key: 'A' },
 ]
 
-/** Only clusters that copy topics have it. */
+/** This menu item appears only if the cluster has mirror topics. */
 const MIGRATION: Entry = { menuItem: 'migration', address: '/migration', name: 'Migration', key: 'M' }
 
 /** The menu, with the number of problems beside the items that show them. */

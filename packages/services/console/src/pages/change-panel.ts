@@ -3,27 +3,27 @@ import type { Visitor } from '../visitors/visitor.ts'
 
 /** The preview of a change. */
 export interface ChangePanel {
-  /** Such as `Set retention.ms of orders`. */
+  /** The heading, such as `Set retention.ms of orders`. */
   readonly title: string
   /** The current and the new values. */
   readonly rows?: readonly { readonly name: MarkupPart; readonly from: MarkupPart; readonly to: MarkupPart }[]
   /** The effect in whole sentences. */
   readonly effect?: MarkupPart
-  /** The command that does the same. */
+  /** The equivalent CLI command. */
   readonly command: string
-  /** Why it cannot be made now. Shown in place of the button. */
+  /** The reason why the change is not possible now, shown instead of the button. */
   readonly refusal?: string | null
   readonly action: ChangeAction
-  /** The URL without the panel. */
+  /** The URL of the same page without the panel. */
   readonly cancel: string
 }
 
 interface ChangeAction {
   /** The path of a `Change`. */
   readonly address: string
-  /** The button, with the effect in it: `Keep 30 days`, `Delete orders`. */
+  /** The button label, which states the effect, such as `Keep 30 days` or `Delete orders`. */
   readonly text: string
-  /** What the form carries, with what the user has seen. */
+  /** The form's hidden fields, including the state that the user saw. */
   readonly fields: Readonly<Record<string, string | number>>
   /** Fields that the user fills in. */
   readonly asks?: MarkupPart

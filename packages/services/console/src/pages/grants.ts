@@ -2,7 +2,7 @@ import type { MissingPermission } from '@millrace/client'
 import { grantCommand } from '@millrace/client/internal'
 import type { PageRequest } from './page.ts'
 
-/** The sentence that says how the user of a request gets a permission on a topic, or without one on the cluster. */
+/** Explains how to grant the user a permission on a topic, or on the cluster if no topic is given. */
 export function grantText(
   { visitor }: Pick<PageRequest, 'visitor'>,
   operation: MissingPermission['operation'],
@@ -12,12 +12,15 @@ export function grantText(
   return formatGrant(visitor, { resourceType, resourceName: topic ?? 'kafka-cluster', operation })
 }
 
-/** The same for a group that the user cannot see, and whose name the page must therefore not reveal. */
+/** Explains how to grant the user access to a group, without revealing the name of a group that they cannot see. */
 export function groupGrantText({ visitor }: Pick<PageRequest, 'visitor'>): string {
   return formatGrant(visitor, { resourceType: 'group', resourceName: 'GROUP', operation: 'describe' })
 }
 
-/** The heading of an empty list. A user who has signed in sees only a part of the cluster, so it must not claim that there is nothing. */
+/**
+ * Returns the heading of an empty list. A logged-in user may see only part of the cluster, so the heading must not
+ * claim that nothing exists.
+ */
 export function noneText({ visitor }: Pick<PageRequest, 'visitor'>, things: string): string {
   return `There are no ${things} ${visitor.name === null ? 'yet' : 'that you may see'}.`
 }

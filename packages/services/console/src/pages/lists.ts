@@ -23,7 +23,7 @@ export function renderFooter(
   </p>`
 }
 
-/** A part of the name, or with `*` a pattern for the whole name. */
+/** Returns a filter that matches names by substring, or as a glob if the text contains `*`. */
 export function nameFilter(text: string): (one: { readonly name: string }) => boolean {
   const wanted = text.trim().toLowerCase()
   if (!wanted.includes('*')) return ({ name }) => name.toLowerCase().includes(wanted)
@@ -31,7 +31,7 @@ export function nameFilter(text: string): (one: { readonly name: string }) => bo
   return ({ name }) => matchesGlob(name.toLowerCase(), first, parts)
 }
 
-/** In linear time, whatever the pattern is. */
+/** Matches a glob in linear time, whatever the pattern. */
 function matchesGlob(name: string, first: string, parts: readonly string[]): boolean {
   if (!name.startsWith(first)) return false
   let at = first.length
@@ -44,7 +44,7 @@ function matchesGlob(name: string, first: string, parts: readonly string[]): boo
   return at <= name.length
 }
 
-/** What was chosen in the URL, or the first choice, whose name is empty. */
+/** Returns the choice given in the URL if it is valid, or else the default, whose key is the empty string. */
 export function parseChoice<T extends object>(choices: T, given: string | undefined): keyof T {
   return (given !== undefined && Object.hasOwn(choices, given) ? given : '') as keyof T
 }

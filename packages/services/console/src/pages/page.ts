@@ -4,7 +4,6 @@ import type { ConsoleCluster } from '../cluster.ts'
 import type { ProgramWatches } from '../connect/connect-watch.ts'
 import type { Visitor } from '../visitors/visitor.ts'
 
-/** The entries of the menu. */
 export type MenuItem =
   | 'overview'
   | 'topics'
@@ -20,17 +19,17 @@ export type MenuItem =
   | 'access'
   | 'migration'
 
-/** A page. Everything that it shows is in its URL, and its data can be had as JSON. */
+/** A console page. Its URL determines everything that it shows, and its data is also available as JSON. */
 export interface Page {
-  /** Such as `/topics/:topic`. */
+  /** The route pattern, such as `/topics/:topic`. */
   readonly path: string
-  /** Null for pages that the menu does not have. */
+  /** The menu item to highlight, or null if the page is not in the menu. */
   readonly menuItem: MenuItem | null
   show(request: PageRequest): Promise<PageView>
 }
 
 export interface PageRequest {
-  /** The parts of the path, decoded. */
+  /** The decoded route parameters. */
   readonly params: Readonly<Record<string, string>>
   /** The query string. For a repeated name, the last value wins. */
   readonly query: Readonly<Record<string, string | undefined>>
@@ -48,28 +47,28 @@ export interface PageRequest {
 
 export interface PageView {
   readonly title: string
-  /** The line above the heading: where the page is, such as a link to the list. Default: the title. */
+  /** The breadcrumb above the heading, such as a link back to the list. Default: the title. */
   readonly path?: Markup
-  /** At the end of that line. Default: the age of the snapshot. */
+  /** The text at the end of the breadcrumb line. Default: the age of the snapshot. */
   readonly facts?: Markup | string
   readonly main: Markup
-  /** The same as data, for clients that send `Accept: application/json`. */
+  /** The page's content as data, for clients that send `Accept: application/json`. */
   readonly data: object
   /** The refresh interval. Default: 10 seconds. */
   readonly refreshMs?: number
   readonly status?: number
   /** A redirect, for example to the only search result. */
   readonly to?: string
-  /** The browser saves this instead of showing the page. */
+  /** A file that the browser downloads instead of showing the page. */
   readonly file?: { readonly name: string; readonly type: string; readonly text: string }
 }
 
-/** A change that a user makes with a form. The page has shown before what it will do. */
+/** A change that a user submits with a form, after a page has previewed it. */
 export interface Change {
   readonly path: string
-  /** Allowed for read-only users too, because it does not change the cluster. */
+  /** Marks a form that does not change the cluster, so read-only users may submit it too. */
   readonly changesNothing?: boolean
-  /** Rejects with `PageError`, or with the error of the cluster. */
+  /** Applies the change. Rejects with `PageError` or with the cluster's error. */
   make(request: ChangeRequest): Promise<ChangeResult>
 }
 
@@ -78,7 +77,7 @@ export interface ChangeRequest extends PageRequest {
 }
 
 export interface ChangeResult {
-  /** A sentence that says what was done; null if the next page shows it. */
+  /** A confirmation for the user, or null if the next page makes the result obvious. */
   readonly message: string | null
   /** The URL to redirect to. */
   readonly to: string
@@ -87,7 +86,7 @@ export interface ChangeResult {
 /** Why a page cannot be shown or a change cannot be made, worded for the user. */
 export class PageError extends Error {
   readonly status: number
-  /** What to do. */
+  /** How the user can fix the problem. */
   readonly fix: string | null
 
   constructor(status: number, message: string, fix: string | null = null) {

@@ -27,7 +27,6 @@ import { subjectPage } from './schemas/subject-page.ts'
 import { TOPIC_CHANGES, TOPIC_PAGES } from './topic/topic-pages.ts'
 import { topicsPage } from './topics/topics-page.ts'
 
-/** All pages of the console. */
 export const PAGES: readonly Page[] = [
   overviewPage,
   topicsPage,
@@ -53,7 +52,6 @@ export const PAGES: readonly Page[] = [
   migrationPage,
 ]
 
-/** All changes that users can make. */
 export const CHANGES: readonly Change[] = [
   ...TOPIC_CHANGES,
   undeleteTopic,

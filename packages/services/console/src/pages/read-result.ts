@@ -2,10 +2,13 @@ import { ErrorCode } from '@millrace/base'
 import { AuthorizationError, findAuthorizationError, KafkaError } from '@millrace/client'
 import { grantCommand } from '@millrace/client/internal'
 
-/** What could be read, or why not. */
+/** The items that were read, or the reason why they could not be. */
 export type ReadResult<T> = readonly T[] | { readonly why: string }
 
-/** `reading` resolves with null if the cluster has no authorizer. An unexpected error is rethrown. */
+/**
+ * Converts expected failures to a `ReadResult`, and rethrows others. A null from `reading` means that the cluster has
+ * no authorizer.
+ */
 export async function tryRead<T>(reading: Promise<readonly T[] | null>, what = 'this'): Promise<ReadResult<T>> {
   try {
     return (await reading) ?? { why: 'This cluster has no authorizer: every client has full access.' }
@@ -18,7 +21,10 @@ export async function tryRead<T>(reading: Promise<readonly T[] | null>, what = '
   }
 }
 
-/** The pages that show configs of the cluster also require `describe` on it, so the command grants both. */
+/**
+ * Explains a denial. The suggested command also grants `describe` on the cluster, which the pages with cluster settings
+ * require.
+ */
 function denied({ principal, missing }: AuthorizationError, what: string): string {
   const describe = grantCommand(principal, {
     resourceType: 'cluster',

@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url'
 import { MillraceError } from '@millrace/base'
 import type { FastifyInstance } from 'fastify'
 
-/** Next to the bundled code in an installed package; in the package directory in the repository. */
+/** The asset locations: next to the bundle in an installed package, or in the package root in the repository. */
 const DIRECTORIES = ['../assets/', '../../assets/']
 const YEAR_S = 31_536_000
 
@@ -58,7 +58,10 @@ function found(name: string): string | null {
   return paths.find(existsSync) ?? null
 }
 
-/** The build has bundled the script. The repository has only its source, which is bundled when the first page is opened. */
+/**
+ * Returns the prebuilt browser script. When running from the repository, it bundles the source on the first page view
+ * instead.
+ */
 async function scriptFrom(built: string | null): Promise<string> {
   if (built !== null) return readFileSync(built, 'utf8')
   // An import would make the bundler a dependency of the installed package.

@@ -31,7 +31,7 @@ const ADVICE = {
   origin: 'The console allows only same-origin requests.',
   name: 'Use the IP address or host name of the console, or enable login to allow any name.',
 }
-/** Nothing comes from another server, and text that gets into a page by mistake can neither run nor load anything. */
+/** The content security policy. It blocks other origins, and keeps injected markup from running or loading anything. */
 const POLICY =
   "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
 
@@ -130,7 +130,8 @@ class PageResponder {
   async problem(error: unknown, request: FastifyRequest, reply: FastifyReply): Promise<FastifyReply> {
     const view = errorView(error)
     if ((view.status ?? 500) >= 500) this.deps.log.warn({ error, url: request.url }, 'a console page failed')
-    // A missing or denied resource can become available, so the page refreshes. A form's URL has no page to refresh.
+    // Error pages keep refreshing, since a missing or denied resource may become available. The response to a form does
+    // not, because its URL is not a page.
     return this.answer(null, request.method === 'GET' ? view : { ...view, refreshMs: Infinity }, request, reply)
   }
 
@@ -138,7 +139,7 @@ class PageResponder {
     return this.deps.sessions.visitorOf(readSecret(request))
   }
 
-  /** Null if the cluster has not been read yet. */
+  /** Builds the request for a page, or returns null if the cluster has not been read yet. */
   private async toPageRequest(request: FastifyRequest, visitor: Visitor): Promise<PageRequest | null> {
     const { cluster, programs, watch, log } = this.deps
     watch.markViewed()
@@ -178,7 +179,7 @@ class PageResponder {
     if (view.to !== undefined) return reply.redirect(view.to, 303)
     const { watch } = this.deps
     const visitor = this.visitorOf(request)
-    // The cluster may fail to report this user's permissions, which can be the very error that the page shows.
+    // Tolerate a failure to read the user's permissions, which may be the very error that this page reports.
     const snapshot =
       watch.snapshot === null || visitor === null
         ? null

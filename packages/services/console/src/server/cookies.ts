@@ -1,6 +1,9 @@
 import type { FastifyRequest } from 'fastify'
 
-/** The cookie holds the session secret, and on a node also `.NODE_ID`. Scripts cannot read it, and browsers do not send it with cross-site requests. */
+/**
+ * The session cookie. It holds the session secret, followed by `.NODE_ID` if the console runs on a node. Scripts cannot
+ * read it, and browsers omit it from cross-site requests.
+ */
 const NAME = 'millrace-console'
 const ATTRIBUTES = 'Path=/; HttpOnly; SameSite=Strict'
 
@@ -30,7 +33,7 @@ function readCookie(request: CookieRequest): string | undefined {
     .find(([one]) => one === name)?.[1]
 }
 
-/** Over HTTPS the cookie must never go over anything else. */
+/** Builds the session cookie. Over HTTPS it is marked `Secure`, so that it is never sent in plain text. */
 export function cookieWith({ secret, nodeId }: SessionCookie, request: CookieRequest): string {
   const value = nodeId === undefined ? secret : `${secret}.${nodeId}`
   return `${nameFor(request)}=${value}; ${ATTRIBUTES}${request.protocol === 'https' ? '; Secure' : ''}`
@@ -40,7 +43,10 @@ export function clearedCookie(request: CookieRequest): string {
   return `${nameFor(request)}=; ${ATTRIBUTES}; Max-Age=0`
 }
 
-/** Browsers send a cookie to all ports of a machine, and there can be a console at several of them. */
+/**
+ * Returns the cookie name, which includes the port. Browsers share cookies across ports, and one host can run several
+ * consoles.
+ */
 function nameFor({ socket }: CookieRequest): string {
   return `${NAME}-${socket.localPort ?? 0}`
 }

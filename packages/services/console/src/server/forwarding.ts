@@ -8,18 +8,21 @@ import { clearedCookie, cookieWith, readNodeId, readSecret } from './cookies.ts'
 
 /** The consoles of the other nodes of a cluster. */
 export interface ConsolePeers {
-  /** The node of this console. */
   readonly nodeId: number
   /** Resolves with a connection to the console of a node, or with null if it has none or is unreachable. */
   connect(nodeId: number): Promise<Duplex | null>
 }
 
-/** Prevents loops. Its value says whether the forwarding console has a login. */
+/**
+ * The header that marks a forwarded request, to prevent loops. Its value says whether the forwarding console requires a
+ * login.
+ */
 const FORWARDED = 'millrace-forwarded'
 
 /**
- * Lets consoles run behind a load balancer without affinity. A browser's session, searches and other jobs live on one node,
- * which its cookie names, and the other nodes forward its requests there. If that node is gone, the browser starts anew here.
+ * Lets consoles run behind a load balancer without session affinity. A browser's session and jobs live on the node that
+ * its cookie names, and other nodes forward its requests there. If that node is gone, the browser starts over on this
+ * one.
  */
 export function addForwarding(
   server: FastifyInstance,
@@ -28,16 +31,18 @@ export function addForwarding(
 ): void {
   const mode = hasLogin ? 'login' : 'open'
   server.addHook('onRequest', async (request, reply) => {
-    // Nodes differ while security is rolled out, and a console with a login must not show the pages of an open one.
+    // While security is being rolled out, only some nodes require a login. Those must not serve pages from an open
+    // console.
     if ((request.headers[FORWARDED] ?? mode) !== mode)
       return void (await reply.header('set-cookie', clearedCookie(request)).redirect('/', 303))
     const owner = readNodeId(request)
-    // Authentication needs the address and the certificate of the browser's own connection.
+    // Logins are never forwarded, because authentication needs the browser's own address and certificate.
     const isLogin = request.routeOptions.url === '/login'
     if (owner === peers.nodeId || isLogin || FORWARDED in request.headers) return
     const socket = owner === null ? null : await peers.connect(owner)
     if (socket !== null) return forward(request, reply, socket, mode).finally(() => socket.destroy())
-    // Browsers send a cookie to all ports of a host, so one with a secret can be the session of another cluster.
+    // Do not overwrite a cookie that has a secret. Cookies are shared across ports, so it may be a session of another
+    // cluster on this host.
     if (!hasLogin && (readSecret(request) ?? '') === '')
       reply.header('set-cookie', cookieWith({ secret: '', nodeId: peers.nodeId }, request))
   })
@@ -52,7 +57,7 @@ async function forward(
   if (raw.socket.destroyed) return void reply.hijack()
   reply.raw.once('close', () => {
     socket.destroy()
-    // After an early response, the rest of the body would block the next request of the connection.
+    // Drain the request body. After an early response, it would block the connection's next request.
     raw.unpipe().resume()
   })
   const headers = { ...raw.headers, connection: 'keep-alive', [FORWARDED]: mode }
@@ -62,7 +67,7 @@ async function forward(
   })
   const { connection: _, 'transfer-encoding': __, ...endToEnd } = response.headers
   reply.hijack().raw.writeHead(response.statusCode ?? 502, endToEnd)
-  // A failure closes the browser's connection, which is the only way left to report it.
+  // The response has already started, so a failure can be reported only by closing the connection.
   await pipeline(response, reply.raw).catch(() => undefined)
 }
 

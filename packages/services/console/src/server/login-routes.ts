@@ -18,7 +18,7 @@ interface LoginForm {
 const MAX_CHARACTERS = 10_000
 const ENDED = 'Your session has expired, so nothing was changed. Log in and try again.'
 
-/** The login for a user who was at this URL. */
+/** Returns the URL of the login page, which redirects back to `to` afterwards. */
 export function loginUrl(to: string, { isChange = false } = {}): string {
   const isKept = to !== '/' && encodeURIComponent(to).length <= MAX_CHARACTERS
   return buildUrl(['login'], { ended: isChange ? 1 : null, to: isKept ? to : null })
@@ -58,12 +58,12 @@ export function addLogin(server: FastifyInstance, { sessions, assets, nodeId }: 
   })
 }
 
-/** Prevents an open redirect after login. */
+/** Reduces a URL to a local path, to prevent an open redirect after login. */
 function ownUrl(to: string): string {
   const base = 'http://console'
   const url = URL.canParse(to, base) ? new URL(to, base) : null
   if (url === null || url.origin !== base) return '/'
-  // A path with two slashes at its beginning would name a server.
+  // Collapse leading slashes, because `//host` would point to another server.
   return `${url.pathname.replace(/^\/+/, '/')}${url.search}`
 }
 

@@ -9,7 +9,7 @@ const MAX_NOTICES = 1_000
 export class Notices {
   private readonly messages = new Map<string, string>()
 
-  /** The URL with the message. */
+  /** Stores a message, and returns the URL `to` with the message's ID added. */
   add(message: string, to: string): string {
     const id = randomBytes(9).toString('base64url')
     this.messages.set(id, message)
@@ -18,7 +18,7 @@ export class Notices {
     return `${to}${to.includes('?') ? '&' : '?'}notice=${id}`
   }
 
-  /** Null if there is none, or if it has been shown. */
+  /** Removes and returns a message, or returns null if it is unknown or was already shown. */
   take(id: string | undefined): string | null {
     const message = this.messages.get(id ?? '') ?? null
     this.messages.delete(id ?? '')

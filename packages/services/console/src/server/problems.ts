@@ -9,7 +9,6 @@ interface Problem {
   readonly fix: string | null
 }
 
-/** The page for an error. */
 export function errorView(error: unknown): PageView {
   const { status, message, fix } = describeError(error)
   return {

@@ -22,13 +22,13 @@ export interface ConsoleOptions {
    * that the workers advertise, if the console can reach them.
    */
   readonly connectUrls?: readonly string[]
-  /** For the console of a node. */
+  /** The consoles of the other nodes, if this console runs on a node. */
   readonly peers?: ConsolePeers
   readonly log: Logger
   readonly host: string
-  /** 0 takes any free one. */
+  /** The port to listen on, or 0 for any free port. */
   readonly port: number
-  /** Serves at `host` and `port` in another way than Node's own, such as with TLS. */
+  /** Replaces the default way of listening on `host` and `port`, for example to add TLS. */
   readonly serve?: (server: Server, at: { readonly host: string; readonly port: number }) => Promise<Served>
 }
 

@@ -6,7 +6,7 @@ const IDLE_MS = 3_600_000
 /** The max lifetime of a session, so that an old password does not grant access forever. */
 const LONGEST_MS = 12 * 3_600_000
 const MAX_SESSIONS = 1_000
-/** A further login of a user closes that user's oldest session. */
+/** The maximum number of sessions per user. Another login closes that user's oldest session. */
 const MAX_OF_A_USER = 20
 const CLEANING_MS = 60_000
 
@@ -20,7 +20,7 @@ interface Session {
 export class Sessions {
   private readonly cluster: ConsoleCluster
   private readonly nowMs: () => number
-  /** By the secret that the browser has in its cookie, the most recently used last. */
+  /** The sessions, keyed by cookie secret, most recently used last. */
   private readonly sessions = new Map<string, Session>()
   private readonly everybody: Visitor | null
   private readonly cleaning: NodeJS.Timeout
@@ -39,7 +39,7 @@ export class Sessions {
     return this.everybody === null
   }
 
-  /** Null if the user has to log in first. */
+  /** Returns the visitor for a session secret, or null if the user must log in first. */
   visitorOf(secret: string | undefined): Visitor | null {
     if (this.everybody !== null) return this.everybody
     const session = this.sessions.get(secret ?? '')
@@ -50,7 +50,7 @@ export class Sessions {
     return session.visitor
   }
 
-  /** The secret for the cookie, or why authentication failed. */
+  /** Authenticates a user, and returns the new session's secret or the reason for the refusal. */
   async logIn(login: ConsoleLogin): Promise<{ readonly secret: string } | { readonly refusal: string }> {
     const { authenticator } = this.cluster
     if (authenticator.kind === 'open') return { refusal: 'Login is not enabled on this console.' }

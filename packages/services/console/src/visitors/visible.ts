@@ -26,7 +26,6 @@ import { listAcls } from '@millrace/http-auth'
 import type { ConnectCluster } from '../connect/connect-watch.ts'
 import { groupsGap } from '../pages/groups/unknown-groups.ts'
 
-/** What the brokers allow a user. */
 export interface Permissions {
   /** The topics and groups that the user may describe. */
   readonly topics: ReadonlySet<string>
@@ -39,7 +38,7 @@ export interface Permissions {
 
 type Resources = Pick<ClusterSnapshot, 'topics' | 'groups'>
 
-/** Asks the brokers with the user's own client. The console evaluates no ACLs itself. */
+/** Reads a user's permissions from the brokers, with that user's client. The console does not evaluate ACLs itself. */
 export async function readPermissions(admin: Admin): Promise<Permissions> {
   const [topics, groups, seesCluster] = await Promise.all([
     admin.listTopics({ authorizedOperations: true }),
@@ -75,7 +74,10 @@ export function visibleTo(snapshot: ClusterSnapshot, permissions: Permissions): 
   }
 }
 
-/** The series that belong to a visible snapshot. That of a group covers all its topics, so it needs all of them. */
+/**
+ * Restricts the history to what the user may see. A group's series covers all of its topics, so it is hidden if any of
+ * them is.
+ */
 export function visibleHistory(history: History, { brokers, groups }: ClusterSnapshot): History {
   const isWhole = (group: string): boolean => groups.has(group) && groups.get(group)?.hasHiddenTopics !== true
   const only = (series: Series, isVisible: boolean): Series => (isVisible ? series : { ...series, values: [] })
@@ -87,7 +89,10 @@ export function visibleHistory(history: History, { brokers, groups }: ClusterSna
   }
 }
 
-/** Workers do not know the cluster's users, so Describe on their group or on the cluster shows their connectors. */
+/**
+ * Returns the Connect clusters that a user may see. Workers do not know Kafka users, so this requires Describe on their
+ * group or on the cluster.
+ */
 export function visibleWorkers(
   clusters: readonly ConnectCluster[],
   { topics, groups, seesCluster }: Permissions,
@@ -141,7 +146,8 @@ function visibleGroup(whole: GroupState, permissions: Permissions, { takenMs }: 
   if (risk === null || topic === undefined || permissions.topics.has(topic)) return group
   if (risk.kind !== 'topic-missing') return { ...group, risk: null }
   if (permissions.seesCluster) return group
-  // No user has a missing topic among the visible ones, but the users of the group must see its outage.
+  // A missing topic is never among the visible ones, but the group's users must still see the outage. Report it without
+  // the topic's name.
   const fix = 'See which topic it is, and how to bring it back: millrace doctor'
   return { ...group, risk: { ...risk, message: `Group ${name} ${risk.brief}.`, fix, subject: { type: 'group', name } } }
 }
@@ -151,7 +157,7 @@ function withVisibleLag(group: GroupState, permissions: Permissions): GroupState
   if (topics.length === group.topics.length) return group
   const lagByTopic = group.lagByTopic?.filter(({ topic }) => permissions.topics.has(topic))
   const partial = { ...group, topics, lagByTopic, hasHiddenTopics: true }
-  // The hidden topics add nothing to the figures.
+  // The hidden topics have no lag, so the totals need no adjustment.
   if (lagByTopic !== undefined && lagByTopic.length === group.lagByTopic?.length) return partial
   const known = group.unread === null ? undefined : lagByTopic
   return {
@@ -171,7 +177,7 @@ function visibleRetries({ retries }: GroupState, permissions: Permissions): Grou
 /** A finding can summarize many topics or groups. If one of them is hidden, it is rebuilt from the visible ones. */
 function visibleFindings(whole: ClusterSnapshot, visible: Resources, { seesCluster }: Permissions): readonly Finding[] {
   const rebuilt = findingsAbout(visible)
-  // A missing ACL of the console names no resource, and says why the console itself leaves something out.
+  // Keep findings about the console's own missing ACLs. They name no resource, and explain why data is missing.
   if (!seesCluster) return [...rebuilt, ...whole.findings.filter(({ kind }) => kind === 'acl-missing')]
   const changed = new Set<Finding['kind']>()
   for (const type of ['topics', 'groups'] as const)

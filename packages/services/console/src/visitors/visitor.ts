@@ -5,14 +5,17 @@ import type { UserRegistry } from '../cluster.ts'
 import type { ConnectCluster } from '../connect/connect-watch.ts'
 import { type Permissions, readPermissions, visibleTo, visibleWorkers } from './visible.ts'
 
-/** How long a permission change may take to apply to lists. The cluster authorizes every access itself. */
+/** How long permissions are cached for filtering lists. The cluster still authorizes every direct access. */
 const VALID_MS = 10_000
 const WAIT_MS = 1_000
-/** Permissions that cannot be read again apply only to snapshots that were taken at most this long after them. */
+/**
+ * If permissions cannot be refreshed, the cached ones apply only to snapshots taken within this time after they were
+ * read.
+ */
 const MAX_AGE_MS = 30_000
 
 interface VisitorOptions {
-  /** Null if users do not log in. */
+  /** The user's name, or null if login is disabled. */
   readonly name: string | null
   readonly client: Client
   readonly mayChange: boolean
@@ -22,7 +25,7 @@ interface VisitorOptions {
 }
 
 interface DatedPermissions extends Permissions {
-  /** In epoch milliseconds, like the time of a snapshot. */
+  /** When the permissions were read, in epoch milliseconds like the time of a snapshot. */
   readonly readMs: number
 }
 
@@ -33,7 +36,7 @@ export class Visitor {
   readonly mayChange: boolean
   readonly schemas: UserRegistry | null
   readonly host: string
-  /** How much work still needs the client. */
+  /** The number of operations that still need the client. */
   private uses = 0
   private isLoggedOut = false
   private permissions: Promise<DatedPermissions> | null = null
@@ -78,7 +81,7 @@ export class Visitor {
     }
   }
 
-  /** The user has logged out. */
+  /** Logs the user out. The client is closed once no work needs it. */
   async logOut(): Promise<void> {
     this.isLoggedOut = true
     if (this.uses === 0) await this.close()
@@ -88,7 +91,10 @@ export class Visitor {
     if (this.name !== null) await this.client.close({ timeoutMs: 0 })
   }
 
-  /** While the cluster is down the snapshot does not advance, so its last state stays visible. */
+  /**
+   * Returns permissions that are recent enough for a snapshot taken at `takenMs`. During an outage the snapshot does
+   * not advance, so it stays visible with the cached permissions.
+   */
   private async permissionsAt(takenMs: number): Promise<Permissions> {
     const cached = await this.currentPermissions()
     if (takenMs - cached.readMs <= MAX_AGE_MS || this.reading === null) return cached
@@ -109,7 +115,7 @@ export class Visitor {
     this.permissions = before === null ? reading : Promise.race([reading.catch(kept), before.then(later)])
     const { permissions } = this
     reading.then(
-      // A late result applies from now on.
+      // If the result arrives after the timeout, use it for later requests.
       () => {
         if (this.permissions === permissions) this.permissions = reading
       },
@@ -127,12 +133,14 @@ export class Visitor {
   }
 }
 
-/** While the cluster does not respond, the cached permissions apply, and pages do not wait for it. */
+/**
+ * Resolves with the cached permissions after a short timeout, so that pages do not wait for an unresponsive cluster.
+ */
 function later(permissions: DatedPermissions): Promise<DatedPermissions> {
   return new Promise((resolve) => void setTimeout(() => resolve(permissions), WAIT_MS).unref())
 }
 
-/** The user was deleted, or has another password. */
+/** Whether the user's credentials no longer work, because the user was deleted or the password changed. */
 function isAuthenticationFailure(error: unknown): boolean {
   return error instanceof KafkaError && error.code === ErrorCode.SASL_AUTHENTICATION_FAILED
 }

@@ -3,10 +3,13 @@ import { expect, it } from 'vitest'
 import { controllersTable } from '../../src/pages/brokers/controllers.ts'
 import { textOf } from '../pages.ts'
 
-/** The time of the active controller, which is not that of this machine. */
+/** The active controller's time, which deliberately differs from the local clock. */
 const NOW_MS = 1e12
 
-/** Voter 1 leads. The others last fetched so many milliseconds ago; null: not yet. */
+/**
+ * Renders a quorum led by voter 1. Each argument is the time since another voter's last fetch, or null if it has never
+ * fetched.
+ */
 function read(...silentMs: readonly (number | null)[]): string {
   const voters = [0, ...silentMs].map((ms, at) => {
     const lastFetch = ms === null ? -1 : NOW_MS - ms

@@ -48,14 +48,14 @@ async function read(address: string, { url } = console): Promise<string> {
 
 const wordsIn = (page: string): string => page.replaceAll(/<[^>]*>/g, ' ').replaceAll(/\s+/g, ' ')
 
-/** A page with a plan, which takes longer on a busy machine. */
+/** Reads a page, and polls until its plan is ready, which can take a while on a busy machine. */
 async function readPlan(address: string): Promise<string> {
   let page = await read(address)
   while (page.includes('The plan is being made.')) page = await read(address)
   return page
 }
 
-/** Sends the form that a page has for a change, as it is. */
+/** Submits a page's form with its prefilled values. */
 async function submit(
   page: string,
   action: string,
@@ -116,7 +116,7 @@ it('empties a broker that has got its first partition since the plan', async () 
   const { admin } = cluster.client
   const page = await readPlan('/brokers/3?change=drain')
   await admin.createTopic({ name: 'late', assignments: [[3], [1], [2]] })
-  // Then each broker that the console may ask knows the topic.
+  // Wait until every broker that the console might query knows the topic.
   const stored = async () => (await admin.logDirs.describe([1, 2, 3])).flatMap(({ replicas }) => replicas)
   await expect.poll(async () => (await stored()).filter((one) => one.topic === 'late')).toHaveLength(3)
   expect((await submit(page, '/brokers/3/drain')).status).toBe(200)
@@ -181,7 +181,7 @@ it('shows moves of others that cannot end, and cancels them', async () => {
 })
 
 it('shows how far its moves are, and estimates the rest once something is copied', () => {
-  // The job runs for as long as the cluster does not answer.
+  // A client that never responds keeps the job running.
   const client = { admin: { describeCluster: () => new Promise(() => undefined) } } as unknown as Client
   const made = { purpose: { kind: 'drain', broker: 3 }, afterwards: '' } as ProposedPlan
   const now = vi.spyOn(performance, 'now').mockReturnValue(0)
@@ -206,11 +206,12 @@ it('lets other work run while it makes a plan that takes long', async () => {
     logDirs: { describe: async () => [] },
   }
   const visitor = { client: { admin } } as unknown as Visitor
-  // The first step uses up its slice.
+  // Fake the clock, so that the first planning step exhausts its time slice.
   const clock = vi.spyOn(performance, 'now').mockReturnValueOnce(Number.NEGATIVE_INFINITY)
   onTestFinished(() => clock.mockRestore())
   let hasOtherWorkRun = false
-  // Runs only if the chain of promises pauses. A timer could come after the end of that pause on a busy machine.
+  // This callback runs only if planning yields. A timer would be unreliable, because on a busy machine it could fire
+  // after planning has resumed.
   process.nextTick(() => (hasOtherWorkRun = true))
   let planning = await planFor(visitor, { kind: 'balance' })
   while (planning.state === 'working') planning = await planFor(visitor, { kind: 'balance' })

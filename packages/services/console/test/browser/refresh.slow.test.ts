@@ -14,7 +14,7 @@ const hasBrowser = (() => {
   }
 })()
 
-/** A page that the browser asks for again all the time, with the number of answers so far. */
+/** The HTML of a page that refreshes continuously, and shows the number of responses so far. */
 const pageUrl = (count: number, script: string, end: string): string => `<!doctype html>
   <html><body>
     <nav id="nav"></nav>
@@ -64,7 +64,7 @@ describe.skipIf(!hasBrowser)('a page that is refreshed', () => {
     await server.close()
   })
 
-  /** Waits until the page shows an answer that was given after this call. */
+  /** Waits until the page shows a response that was sent after this call. */
   async function refreshed(): Promise<void> {
     await page.waitForFunction(`Number(document.getElementById('count').textContent) > ${count}`)
   }

@@ -42,7 +42,7 @@ async function read(address: string): Promise<string> {
 
 const wordsIn = (page: string): string => page.replaceAll(/<[^>]*>/g, ' ').replaceAll(/\s+/g, ' ')
 
-/** Sends the form that a page has for a change, as it is. */
+/** Submits a page's form with its prefilled values. */
 async function submit(page: string, action: string): Promise<{ readonly status: number; readonly text: string }> {
   const form = page.slice(page.indexOf(`action="${action}"`))
   const fields = Array.from(form.slice(0, form.indexOf('</form>')).matchAll(/name="(\w+)" value="([^"]*)"/g))

@@ -14,7 +14,7 @@ function clientOf(username: string, password: string): Client {
   return createClient({ bootstrap, tls: { ca: authority ?? '' }, sasl: { mechanism: 'PLAIN', username, password } })
 }
 
-/** The team `search` may read the groups whose names begin with its own. */
+/** The user `search` may read the groups whose names start with `search`. */
 beforeAll(async () => {
   cluster = await createTestCluster({
     users: { ada: 'a', search: 's' },

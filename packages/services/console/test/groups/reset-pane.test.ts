@@ -25,7 +25,7 @@ const GROUP: GroupDetails = {
   rebalances: null,
 }
 
-/** Each partition to another offset. */
+/** Builds a reset that moves each partition to the corresponding offset in `wanted`. */
 function rewindTo(...wanted: readonly number[]): OffsetReset {
   const topicPartitions = PARTITIONS.map(({ topic: name, partition, offset: from, end }, at) => ({
     topic: name,

@@ -51,7 +51,7 @@ interface Options {
   readonly topics?: readonly string[]
 }
 
-/** Each call has a new visitor, for whom nothing is cached. */
+/** Shows a page to a new visitor, so that nothing is cached between calls. */
 function show(page: Page, options: Options = {}): Promise<PageView> {
   const { group = 'thumbnails', nodes = node, topics = ['uploads', DEAD] } = options
   const partitions = [partition(0, { leader: 1, startOffset: 0, endOffset: 5 })]

@@ -67,7 +67,7 @@ test('only so many run at the same time', () => {
   const jobs = new VisitorJobs<Work>(LIMITS)
   const work = new Work()
   jobs.add(ann, 'a', work)
-  // One slot is for others, also if she logs in once more.
+  // The last slot is reserved for other users, even if Ann logs in a second time.
   const again = new Visitor({ name: 'ann', client: {} as Client, mayChange: true })
   expect([jobs.canStart(ann), jobs.canStart(again), jobs.canStart(bob)]).toEqual([false, false, true])
   jobs.add(bob, 'b', new Work())

@@ -55,7 +55,7 @@ test('a disk that fills up is drawn until it is full', () => {
   const brokers = [broker(3, { usedBytes: 900e9, growthBytesPerHour: 10e9, fullAtMs: NOW_MS + 10 * 3_600_000 })]
   const page = shown(snapshot({ brokers }), { history: { ...NO_HISTORY, diskUsage: () => series(890e9, 900e9) } })
   expect(page).toContain('aria-label="Disk usage: broker 3 full Thu 00:32"')
-  // Ten hours after now, which is one hour after the left edge of 25 hours.
+  // The disk is full in ten hours. The chart starts an hour ago and spans 25 hours, so x is 11/25 of the width.
   expect(page).toMatch(/class="e dash"\s+d="M\S+ \S+L440 0"/)
 })
 

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { requestWorker } from '../../src/connect/worker-request.ts'
 import { givenAddress } from '../../src/connect/worker-addresses.ts'
 
-/** What a program at the address of a worker may answer. */
+/** The responses of a fake worker, keyed by path. */
 const ANSWERS: Readonly<Record<string, (answer: ServerResponse, login: string) => void>> = {
   '/base/well': (answer) => answer.end('{"a":1}'),
   '/base/empty': (answer) => answer.writeHead(204).end(),

@@ -5,7 +5,10 @@ import type { Finding } from '@millrace/diagnostics'
 import { expect, it, onTestFinished } from 'vitest'
 import { ConnectWatch } from '../../src/connect/connect-watch.ts'
 
-/** The states of the tasks of a connector; null while the worker refuses to answer. */
+/**
+ * Returns a function that sets a fake worker's task states and reads the resulting findings. Null makes the worker fail
+ * the request.
+ */
 async function watching(): Promise<(states: readonly string[] | null) => Promise<readonly Finding[]>> {
   let tasks: readonly string[] | null = null
   const server = createServer((_, answer) => {

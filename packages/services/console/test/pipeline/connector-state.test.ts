@@ -62,7 +62,10 @@ test('the last cause says most', () => {
   expect(rootCause('')).toBe('')
 })
 
-/** As `ConnectProtocol` writes it: the version, the address after its length, and the offset of the configuration. */
+/**
+ * Encodes member metadata as Kafka's `ConnectProtocol` does: the version, the length-prefixed URL and the config
+ * offset.
+ */
 function ofKafkaConnect(url: string): Uint8Array {
   const length = Buffer.alloc(4)
   length.writeInt16BE(2)

@@ -27,7 +27,7 @@ function randomGraph(random: () => number): Graph {
   return { nodes: [...programs, ...topics], edges: [...unique.values()] }
 }
 
-/** What is wrong with the picture of a graph. */
+/** Lays out a graph, and returns the defects of the layout. */
 function problemsOf(graph: Graph): readonly string[] {
   const { boxes, ways, columns, height } = computeLayout(graph) ?? NOTHING
   const half = BOX_HEIGHT / 2

@@ -42,7 +42,7 @@ async function read(address: string): Promise<string> {
   return wordsIn(text.slice(text.indexOf('<main')))
 }
 
-/** The console finds the workers by their group, which it sees with the next snapshot. */
+/** The tests must poll, because the console discovers workers only once their group is in a snapshot. */
 const POLL_OPTIONS = { interval: 200 }
 
 it('finds connectors and applications by themselves, with their topics and their errors', async () => {

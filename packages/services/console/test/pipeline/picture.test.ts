@@ -46,7 +46,7 @@ test('connectors, applications and groups become programs with their topics', ()
   expect(found.get('shop-db')).toMatchObject({ kind: 'source', about: 'PostgreSQL, shop', tasks: '1 task' })
   expect(found.get('fraud')).toMatchObject({ kind: 'application', writes: ['fraud-alerts'], tasks: '6 workers' })
   expect(found.get('support-desk')).toMatchObject({ kind: 'readers', reads: ['fraud-alerts'] })
-  // The group of a sink is the sink.
+  // A sink's consumer group is not listed as a separate program.
   expect(found.has('connect-archive')).toBe(false)
 })
 

@@ -45,12 +45,12 @@ const CONNECTORS: Readonly<Record<string, DrawnConnector>> = {
 
 export interface DrawnWorker {
   readonly url: string
-  /** The requests that would change something. */
+  /** The modifying requests that the worker has received. */
   readonly changes: readonly string[]
   close(): void
 }
 
-/** A worker with the connectors of the drawn shop. */
+/** Starts a fake worker with the connectors of the sample shop. */
 export async function startDrawnWorker(): Promise<DrawnWorker> {
   const changes: string[] = []
   const server = createServer(({ method = '', url = '' }, answer) => {
@@ -89,7 +89,7 @@ export function allConnectors(): object {
   )
 }
 
-/** What the drawn application `fraud` and `revenue` store in the cluster about themselves. */
+/** The stored topologies of the sample applications `fraud` and `revenue`. */
 export const TOPOLOGIES = {
   fraud: { reads: ['shop.public.customers', 'payments', 'orders'], writes: ['fraud-alerts'] },
   revenue: { reads: ['orders'], writes: ['revenue-per-hour'] },
@@ -103,7 +103,7 @@ export function topologyRecord({ reads, writes }: { reads: readonly string[]; wr
   return { parts: [{ nodes }], globalTables: [], internalTopics: [] }
 }
 
-/** Adds the topics and groups of the drawn pipeline to the shop. */
+/** Adds the topics and groups of the sample pipeline to the shop's snapshot. */
 export function withPipeline(shop: ClusterSnapshot): ClusterSnapshot {
   const speeds = {
     'shop.public.products': 2_000,

@@ -38,7 +38,7 @@ test.each([
   ['orders-com.shop.Order', 'orders'],
   ['com.shop.Order', null],
   ['payments-value', null],
-  // Who may see `seller` may not be allowed to see `seller-bank`.
+  // This subject must not be attributed to `seller`, whose users may not be allowed to see `seller-bank`.
   ['seller-bank-value', null],
 ])('the subject %s belongs to the topic %s', (subject, found) => {
   const seen = snapshot({ topics: [topic('orders'), topic('seller-stock'), topic('seller')] })

@@ -54,7 +54,7 @@ async function open(name: string, query: Readonly<Record<string, string>> = {}):
   return messagesPage.show(requestFor(seen, { params: { topic: name }, query, visitor, nowMs: NOW_MS }))
 }
 
-/** The orders of the list, as they are numbered. */
+/** Returns the numbers of the orders that the page lists. */
 async function ordersOf(query: Readonly<Record<string, string>>): Promise<readonly number[]> {
   const { data } = await open('orders', query)
   const { records } = data as { readonly records: readonly { readonly key: { readonly text: string } }[] }

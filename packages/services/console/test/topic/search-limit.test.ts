@@ -10,7 +10,7 @@ import { snapshot, topic } from '../snapshot.ts'
 const MAX_RUNNING = 8
 const jobs: SearchJob[] = []
 const answer = Promise.withResolvers<never>()
-/** A cluster that takes its time. */
+/** A client whose requests hang until the test releases them. */
 const client = { admin: { describeTopic: () => answer.promise } } as unknown as Client
 
 afterAll(() => {

@@ -28,13 +28,13 @@ afterAll(() => cluster.close())
 
 let nowMs = Date.UTC(2026, 0, 1, 2)
 
-/** Each request comes a little later. */
+/** Opens the page, advancing the request time a little with each call. */
 function open(query: Readonly<Record<string, string>>): Promise<PageView> {
   const seen = snapshot({ topics: [topic('orders', { partitions: [partition(0, { bytes: null })] })] })
   return messagesPage.show(requestFor(seen, { params: { topic: 'orders' }, query, visitor, nowMs: ++nowMs }))
 }
 
-/** What the page says when the search has come to its end, or to a pause. */
+/** Polls the page until the search has finished or paused. */
 async function outcomeOf(query: Readonly<Record<string, string>>): Promise<PageView> {
   return vi.waitFor(async () => {
     const page = await open(query)

@@ -1,5 +1,5 @@
-// Gives users random ACLs, and compares every route of the console with what the broker answers their own client.
-// Each fact of the cluster has a marker: a text that a response can contain only if it reveals that fact.
+// Gives users random ACLs, and checks that no console route reveals more than the broker would tell their own client.
+// Each fact about the cluster has a marker: a string that appears in a response only if that fact is revealed.
 import { once } from 'node:events'
 import type { IncomingMessage } from 'node:http'
 import { get } from 'node:https'
@@ -17,7 +17,7 @@ import { FORM_ROUTES, PAGE_ROUTES } from './routes.ts'
 
 const FIRST = Number(process.env['MILLRACE_SEED'] ?? 1)
 const SEEDS = Array.from({ length: 6 * inject('depth') }, (_, at) => FIRST + at)
-/** With more than three topics, the findings about their single replica are merged. */
+/** There are four topics, so that their single-replica findings are merged into one. */
 const TOPICS = ['shop-apples', 'shop-pears', 'bank-coins', 'bank-notes.dead']
 const GROUPS = ['shop-pickers', 'bank-tellers']
 const RETRY = retryTopic('bank-tellers')
@@ -65,7 +65,10 @@ async function getAsRoot(node: number, path: string): Promise<string> {
   return body
 }
 
-/** Resolves with a snapshot in which the groups have another lag in each topic, and one has waiting retries. */
+/**
+ * Fills the cluster, and returns a snapshot in which the groups have a different lag in each topic, and one group has
+ * waiting retries.
+ */
 async function fillCluster(): Promise<ClusterSnapshot> {
   for (const [at, name] of TOPICS.entries()) {
     await admin.createTopic({ name, partitions: 1, replicationFactor: 1, configs: { 'retention.ms': settingOf(name) } })
@@ -90,7 +93,7 @@ async function fillCluster(): Promise<ClusterSnapshot> {
   return watch.snapshot as ClusterSnapshot
 }
 
-/** No ACL allows a change, so all users see the same cluster. */
+/** Returns random ACLs. None of them allows changes, so the cluster stays the same for all users. */
 function randomAcls(principal: string, draw: Draw): NewAcl[] {
   const onCluster = draw.subset(['describe', 'describe-configs'] as const, 50)
   const others = Array.from({ length: draw.between(3, 10) }, (): NewAcl => {
@@ -113,7 +116,7 @@ function randomAcls(principal: string, draw: Draw): NewAcl[] {
       resourceName: 'kafka-cluster',
       operation,
     })),
-    // The audit log has the names and settings of all topics.
+    // Deny access to the audit log, which has the names and settings of all topics.
     { principal, resourceType: 'topic', resourceName: '__changes', operation: 'read', permission: 'deny' },
   ]
 }
@@ -125,7 +128,7 @@ async function isAllowed(request: Promise<unknown>): Promise<boolean> {
   )
 }
 
-/** Asks the broker for each fact, and resolves with whether it has answered, by marker. */
+/** Requests each fact from the broker, and maps its marker to whether the request was allowed. */
 async function askBroker(client: Client): Promise<ReadonlyMap<string, boolean>> {
   const read = async (topic: string): Promise<void> => {
     for await (const _ of client.consumer({ assign: [{ topic, partition: 0, from: 'earliest' }], until: 'end' })) return
@@ -174,7 +177,10 @@ function fill(text: string, topic: string, group: string): string {
   return text.replaceAll(/:([a-z]+)/g, (_, name: string) => values[name] ?? '1')
 }
 
-/** The markers in a response that were not in its request. The name of a retry topic contains that of its group. */
+/**
+ * Returns the markers that a response has and its request did not. The retry topic's name is masked for other markers,
+ * because it contains the group's name.
+ */
 function revealed(markers: Iterable<string>, request: string, body: string): string[] {
   return [...markers].filter(
     (marker) => !request.includes(marker) && (marker === RETRY ? body : body.replaceAll(RETRY, '')).includes(marker),
@@ -196,7 +202,7 @@ async function crawl(browse: Browse, markers: readonly string[]): Promise<{ url:
   return found
 }
 
-/** What the forms would change if they used the console's own permissions. */
+/** Reads the state that the forms would change if they wrongly used the console's own permissions. */
 function changeableState(topic: string, group: string): Promise<unknown> {
   return Promise.all([
     admin
@@ -230,7 +236,7 @@ test.each(SEEDS)('every route shows only what the broker shows to the user (seed
   const denied = [...answers.keys()].filter((marker) => !allowed(marker))
   const browse = await logIn(user)
 
-  // The broker itself names resources in the ACLs.
+  // A user who may list ACLs also learns the resource names in them, so those are not leaks.
   const seesCluster = allowed('"freeBytes"')
   const isNamedByBroker = ({ url, marker }: { url: string; marker: string }): boolean =>
     seesCluster && url.startsWith('/access') && [...TOPICS, ...GROUPS].includes(marker)

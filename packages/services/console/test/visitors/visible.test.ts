@@ -21,7 +21,7 @@ const standing = finding({
   subject: { type: 'group', name: 'billing', topic: 'secret', partition: 0, offset: 7 },
 })
 
-/** So many topics have no leader that the whole cluster has one finding about them. */
+/** A cluster with enough leaderless topics for their findings to be merged into one. */
 const CLUSTER = snapshot({
   topics: names.map((name) => topic(name, { risk: leaderless(name) })),
   groups: [group('billing', { topics: ['a', 'secret'], risk: standing })],

@@ -44,7 +44,7 @@ async function checkAddress(
   ]
 }
 
-/** The error code of a connection, such as ECONNREFUSED; null if it succeeds. */
+/** Connects to a broker, and returns the error code (such as ECONNREFUSED), or null on success. */
 function connectionFailure({ host, port }: BrokerDescription): Promise<string | null> {
   return new Promise((resolve) => {
     const socket = connect({ host, port })

@@ -14,7 +14,7 @@ const NEW_CERTIFICATE = 'Issue a new certificate for the node, with millrace sec
 /** The certificate that a server presented in the handshake. */
 export interface PresentedCertificate {
   readonly address: string
-  /** OpenSSL's or Node's reason not to trust it; null if a client accepts it. */
+  /** The reason why OpenSSL or Node rejects the certificate, or null if it is trusted. */
   readonly refusal: string | null
   readonly names: string
   readonly issuer: string
@@ -96,7 +96,7 @@ function formatDay(time: Date): string {
   return time.toISOString().slice(0, 10)
 }
 
-/** Null if the address does not respond, or not with TLS. */
+/** Fetches a server's certificate, or returns null if the address does not respond with TLS. */
 function fetchCertificate(
   address: string,
   { checkName = true, ...tls }: TlsOptions,
@@ -109,7 +109,7 @@ function fetchCertificate(
       ...tls,
       host,
       port: Number(port),
-      // The certificate is examined, and nothing is sent.
+      // Skipping verification is safe, because this only inspects the certificate and sends no data.
       rejectUnauthorized: false,
       ...(checkName ? {} : { checkServerIdentity: () => undefined }),
     })
@@ -125,7 +125,7 @@ function fetchCertificate(
 
 function describe(address: string, socket: TLSSocket): PresentedCertificate {
   const certificate: PeerCertificate = socket.getPeerCertificate()
-  // Node's type is Error, but the value is the code.
+  // `authorizationError` is typed as an Error, but is actually an error code string.
   const reason = socket.authorizationError as unknown
   return {
     address,

@@ -18,7 +18,7 @@ export interface CheckResult {
   /** `problem`: something does not work now. `warning`: it works, but something needs attention, or could not be checked. */
   readonly severity: 'ok' | 'warning' | 'problem'
   readonly message: string
-  /** What to change; null if nothing. */
+  /** The suggested fix, or null if none is needed. */
   readonly fix: string | null
 }
 

@@ -5,15 +5,15 @@ import { messageAndCommand } from './permissions.ts'
 /** What the HTTP endpoint of a node reported. */
 export interface NodeReport {
   readonly node: number
-  /** Null if the node has no endpoint. */
+  /** The URL of the node's HTTP endpoint, or null if it has none. */
   readonly url: string | null
-  /** Why the node could not be asked for its endpoint. */
+  /** The error that occurred while looking up the node's endpoint. */
   readonly failure?: Error
   /** How far the node's clock is ahead of this machine's; null if it did not respond. */
   readonly aheadMs: number | null
 }
 
-/** The `Date` header has a resolution of one second. */
+/** The tolerated clock skew. It cannot be much lower, because the `Date` header has a resolution of one second. */
 const TOLERATED_MS = 2_000
 
 /** Compares the clocks of the nodes. A cluster without HTTP endpoints, such as Apache Kafka, reports no times, which is not a problem. */
@@ -58,7 +58,7 @@ function notChecked({ node, url, failure }: NodeReport): CheckResult {
   return { check: 'clocks', severity: 'warning', message: `The clock of broker ${node} was not checked: ${why}.`, fix }
 }
 
-/** Reports the two clocks that are furthest apart, if that is too much. */
+/** Reports the two clocks that are furthest apart, if their difference exceeds the tolerance. */
 export function clockDifferences(
   clocks: readonly { readonly node: number; readonly ahead: number }[],
 ): readonly CheckResult[] {

@@ -15,17 +15,17 @@ import { type CheckResult, orOk } from './check-result.ts'
 import { diagnoseUpgrade } from '../judge/upgrade.ts'
 
 const TOPICS_PER_REQUEST = 500
-/** These findings describe the effect of a future failure; the replicas are in sync. */
+/** The kinds of findings that warn about a future failure while all replicas are still in sync. */
 const RISKS: ReadonlySet<Finding['kind']> = new Set(['one-replica', 'shared-rack', 'no-spare-replica'])
-/** The settings that differ between healthy brokers. */
+/** The settings that are expected to differ between brokers. */
 const OWN_SETTINGS = [
-  // Node identity. The static voters apply only until controllers are added or removed.
+  // Node identity, and the static voter list, which applies only until controllers are added or removed.
   /^(node\.id|broker\.(id|rack)|process\.roles|controller\.quorum\.(voters|bootstrap\.servers))$/,
-  // Its addresses, also by their names before Kafka 3.
+  // Listener addresses, including the setting names from before Kafka 3.
   /(^|\.)listeners?$|^peer\.listener\.name$|^(advertised\.)?(host\.name|port)$/,
-  // Its directories and files, and their formats.
+  // Local directories and files, and their formats.
   /\.(dirs?|location|path)$|\.(key|trust)store\.type$|^migration\.source\.config$/,
-  // The checks of the bucket and of backups report these states.
+  // Status values, which the bucket and backup checks already report.
   /^(remote\.log\.owner|backup)\.status$/,
   // Throttles that tools set on individual brokers during a reassignment.
   /\.throttled\.rate$|^replica\.alter\.log\.dirs\.io\.max\.bytes\.per\.second$/,
@@ -68,7 +68,7 @@ async function readMinIsr(admin: Admin, topics: readonly TopicMetadata[]): Promi
   return found
 }
 
-/** What the brokers report besides their log directories, by id. Those that could not be asked are missing. */
+/** The settings and metrics of the brokers, keyed by ID. Unreachable brokers are missing. */
 export interface BrokerReports {
   readonly settings?: ReadonlyMap<number, readonly ConfigEntry[]>
   /** The responses from `/metrics`. */

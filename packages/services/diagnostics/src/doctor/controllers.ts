@@ -41,7 +41,10 @@ export function diagnoseQuorum(votes: QuorumStatus): readonly CheckResult[] {
   return orOk('controllers', found, `Controller ${activeId} is active. ${all}: ${toleranceText(votes)}.`)
 }
 
-/** Without an active controller, a broker waits for one before it responds. It has already responded to other requests. */
+/**
+ * Whether an error means that there is no active controller. A timeout counts too: the broker has responded to other
+ * requests, so it must be waiting for a controller.
+ */
 function isWithoutController(error: unknown): boolean {
   if (error instanceof TimeoutError || (error instanceof KafkaError && error.code === ErrorCode.NOT_CONTROLLER))
     return true

@@ -2,15 +2,19 @@ import { type Admin, AuthorizationError, findAuthorizationError, isAuthorization
 import type { Finding } from '../finding.ts'
 import type { CheckResult } from './check-result.ts'
 
-/** Brokers authorize a name before they look it up, and only an ACL for all names covers this one. */
+/**
+ * A resource name that only a wildcard ACL covers. It need not exist, because brokers authorize a name before they look
+ * it up.
+ */
 const PROBE = '__millrace-permission-probe'
 const LIMITS = { timeoutMs: 5_000 }
 
 type Probe = readonly [effect: string, ask: () => Promise<unknown>]
 
 /**
- * An error for each ACL that is missing for a complete view of the cluster. Brokers leave topics out of a listing without an error, so each permission is tried. A request
- * that fails for another reason is ignored, because the work that depends on it reports that.
+ * Returns an error for each ACL that is missing for a complete view of the cluster. Each permission is probed, because
+ * listings silently omit unauthorized topics. Other failures are ignored, since the checks that depend on them report
+ * them.
  */
 export async function missingAcls(admin: Admin, { groups = false } = {}): Promise<readonly AuthorizationError[]> {
   const { brokers } = await admin.describeCluster(LIMITS)
@@ -39,14 +43,17 @@ function describeAcls({ acls }: Admin): Promise<unknown> {
   return acls.list({ resourceType: 'cluster' }, LIMITS)
 }
 
-/** Not in a cluster without groups, where the request would create the offsets topic. Only a user who may describe the cluster can tell that from the list. */
+/**
+ * Probes the permission to describe groups. This is skipped if the cluster has no groups, because it would create the
+ * offsets topic. An empty list proves that only if the user may describe the cluster.
+ */
 async function describeGroup(admin: Admin): Promise<void> {
   const mayHaveGroups =
     (await admin.groups.list(LIMITS)).length > 0 || (await describeAcls(admin).then(() => false, isAuthorizationError))
   if (mayHaveGroups) await admin.groups.describe([PROBE], LIMITS)
 }
 
-/** Warns about what the other checks cannot see. It has no result if nothing is missing. */
+/** Warns about missing ACLs that limit the other checks. Returns no result if none is missing. */
 export async function checkPermissions(admin: Admin): Promise<readonly CheckResult[]> {
   const missing = await missingAcls(admin)
   return missing.map((error) => ({ check: 'permissions', severity: 'warning', ...messageAndCommand(error) }))

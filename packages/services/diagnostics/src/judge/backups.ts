@@ -5,13 +5,16 @@ import type { Finding } from '../finding.ts'
 /** How long a restore point may be overdue, as in the alert MillraceBackupOld. */
 const MAX_DELAY_MS = 15 * 60_000
 
-/** The status in the settings of brokers, by ID. The lowest one takes the points, so it knows best. Null without a bucket. */
+/**
+ * Reads the backup status from broker settings, or returns null if there is no bucket. The broker with the lowest ID is
+ * preferred, because it takes the restore points.
+ */
 export function parseBackupStatus(settings: ReadonlyMap<number, readonly ConfigEntry[]>): BackupStatus | null {
   const entries = [...settings].toSorted(([a], [b]) => a - b).flatMap(([, ofBroker]) => ofBroker)
   return JSON.parse(entries.find(({ name }) => name === 'backup.status')?.value ?? 'null') as BackupStatus | null
 }
 
-/** Says how much a restore would lose now. */
+/** Describes how much data a restore would lose now. */
 export function backupText({ pointAt, ageMs, uncoveredTopics }: BackupStatus): string {
   if (pointAt === null) return `The cluster has taken no restore point in ${durationText(ageMs)}.`
   const uncovered = uncoveredTopics === 0 ? '' : `, and does not cover ${pluralize(uncoveredTopics, 'topic')}`

@@ -13,7 +13,10 @@ const FREE_SPACE_FIX = 'Free up disk space, or lower retention.ms or retention.b
 export interface DiskLimits {
   /** `log.dir.min.free.bytes`; 0 if unknown. */
   readonly minFreeBytes: number
-  /** The log directories that it treats as full. A filesystem quota, for example, can stop writes while the disk has free space. */
+  /**
+   * The log directories that the broker treats as full. A filesystem quota, for example, can stop writes while the disk
+   * has free space.
+   */
   readonly fullPaths: readonly string[]
 }
 
@@ -26,7 +29,7 @@ export interface TopicGrowth {
   readonly bytesPerHour: number
 }
 
-/** What is wrong with a broker and its disks. */
+/** Returns the findings about a broker and its disks. */
 export function diagnoseBroker(broker: BrokerFacts, growing: TopicGrowth | null, nowMs: number): readonly Finding[] {
   if (!broker.isRunning)
     return [
@@ -85,7 +88,7 @@ function checkFreeSpace(broker: BrokerFacts, { path, freeBytes, totalBytes }: Di
   }
 }
 
-/** A disk that will be full within a day. */
+/** Returns a finding if a disk will be full within a day. */
 function checkDiskForecast(broker: BrokerFacts, growing: TopicGrowth | null, nowMs: number): Finding | null {
   const { id, fullAtMs } = broker
   if (fullAtMs === null || fullAtMs - nowMs >= DAY_MS) return null

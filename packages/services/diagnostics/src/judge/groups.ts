@@ -13,35 +13,40 @@ const RESTART_MS = 2 * MINUTE_MS
 export interface Position {
   readonly topic: string
   readonly partition: number
-  /** The next record that it reads. */
+  /** The offset of the next record that the group will read. */
   readonly offset: number
   readonly unread: number
-  /** Since when it has had lag without progress, in epoch milliseconds; null if it is progressing or caught up. */
+  /**
+   * When the group stopped making progress despite lag, in epoch milliseconds. Null if it is progressing or caught up.
+   */
   readonly stillSinceMs: number | null
 }
 
 export interface GroupFacts extends Pick<GroupState, 'name' | 'members' | 'unread' | 'behindMs'> {
-  /** The offset of a share group is that of its oldest unfinished record, and it goes on with later ones. */
+  /**
+   * Whether this is a share group. Its offset stays at the oldest unfinished record, even while it processes later
+   * ones.
+   */
   readonly isShare?: boolean
   readonly positions: readonly Position[]
-  /** The growth of its lag in the last minutes, in records; negative if it is catching up. Null if unknown. */
+  /** The recent growth of the lag in records, negative if the group is catching up. Null if unknown. */
   readonly unreadGrowth: number | null
-  /** Since when it has no members, if it had some before; else null. */
+  /** When the group lost its last member, or null if it has members or was never seen with any. */
   readonly emptySinceMs: number | null
   /** How many members timed out in the last hour, by reason; null if unknown. */
   readonly timeouts: Timeouts | null
 }
 
 export interface Timeouts {
-  /** They sent no heartbeat for `session.timeout.ms`. */
+  /** The number of members that sent no heartbeat within `session.timeout.ms`. */
   readonly session: number
-  /** They did not poll for `max.poll.interval.ms`. */
+  /** The number of members that did not poll within `max.poll.interval.ms`. */
   readonly rebalance: number
 }
 
 export interface Diagnosis {
   readonly finding: Finding | null
-  /** A few words; null if the group is not behind. */
+  /** A short reason for the lag, or null if the group is not behind. */
   readonly because: string | null
 }
 
@@ -98,7 +103,10 @@ function stuckFinding(group: GroupFacts, stalled: readonly Position[], nowMs: nu
   return { finding, because: stalled.length === 1 ? 'is stuck at one record' : 'is stuck' }
 }
 
-/** Only a warning, because a job may take that long. */
+/**
+ * Reports a share group's record that stays unfinished. This is only a warning, because a job may legitimately take
+ * that long.
+ */
 function unfinishedFinding(group: GroupFacts, stalled: readonly Position[], nowMs: number): Diagnosis {
   const { topic, partition, offset, stillSinceMs } = longestStalled(stalled)
   const because = 'has an unfinished record'

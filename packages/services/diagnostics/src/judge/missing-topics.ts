@@ -5,7 +5,7 @@ import { formatNames } from '../text.ts'
 /** A group or a client ID that uses a topic which does not exist. */
 export interface MissingUse {
   readonly topic: string
-  /** A `client` has not written any records, so it may only be checking whether the topic exists. */
+  /** The role `client` means that it has written no records, so it may only be checking whether the topic exists. */
   readonly role: 'group' | 'producer' | 'client'
   readonly name: string
 }
@@ -34,7 +34,7 @@ export function diagnoseMissingTopics(uses: readonly MissingUse[]): readonly Fin
   )
 }
 
-/** The same finding for the page of a group; null if all its topics exist. */
+/** Returns the missing-topic finding for one group, or null if all its topics exist. */
 export function missingTopicRisk(group: string, uses: readonly MissingUse[]): Finding | null {
   const use = uses.find(({ role, name }) => role === 'group' && name === group)
   if (use === undefined) return null

@@ -5,16 +5,16 @@ import { formatNames } from '../text.ts'
 
 const RANKS: ReadonlyMap<FindingKind, number> = new Map(FINDING_KINDS.map((kind, at) => [kind, at]))
 
-/** The worst first: by kind, then current problems, then by due time. */
+/** Sorts findings worst first: by kind, then current problems before predicted ones, then by due time. */
 export function rankFindings(findings: readonly Finding[]): readonly Finding[] {
   const rank = ({ kind }: Finding): number => RANKS.get(kind) ?? FINDING_KINDS.length
   return findings.toSorted((a, b) => rank(a) - rank(b) || (a.dueMs ?? 0) - (b.dueMs ?? 0))
 }
 
-/** More findings of one kind are summarized in one sentence, because nobody reads a list of a thousand. */
+/** If there are more findings of one kind than this, they are merged into a summary. */
 const MAX_OF_A_KIND = 3
 
-/** The end of `12 topics …`, for many findings of the same kind. */
+/** The wording of each kind's summary, which completes a sentence such as `12 topics …`. */
 const TOGETHER: Readonly<Partial<Record<FindingKind, readonly [what: string, message: string]>>> = {
   'no-leader': ['topic', 'have partitions without a leader, which cannot be written or read'],
   'writes-refused': ['topic', 'reject writes with acks=all, because too few replicas are in sync'],
@@ -33,9 +33,9 @@ const TOGETHER: Readonly<Partial<Record<FindingKind, readonly [what: string, mes
 /** The findings about these topics and groups, in the form that a cluster snapshot has. */
 export function findingsAbout({ topics, groups }: Pick<ClusterSnapshot, 'topics' | 'groups'>): readonly Finding[] {
   const risks = [...groups.values(), ...topics.values()].flatMap(({ risk }) => risk ?? [])
-  // A topic that fills a disk has the finding about the broker.
+  // Skip broker findings, which a topic carries as its risk if it is filling that broker's disk.
   const own = risks.filter(({ subject }) => subject?.type !== 'broker')
-  // These findings about missing topics have groups as their subjects, so a summary would list the wrong names.
+  // Do not merge missing-topic findings. Their subjects are groups, so a summary would list the wrong names.
   const { single = [], merged = [] } = Object.groupBy(own, ({ kind }) =>
     kind === 'topic-missing' ? 'single' : 'merged',
   )

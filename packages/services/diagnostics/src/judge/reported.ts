@@ -6,14 +6,17 @@ const DAY_MS = 86_400_000
 /** A connector or task that has failed. */
 export interface FailedTask {
   readonly connector: string
-  /** Zero-based, as in Kafka Connect. Null if the connector itself has failed. */
+  /** The task number, from 0 as in Kafka Connect, or null if the connector itself has failed. */
   readonly task: number | null
-  /** The first line of its error. */
+  /** The first line of the error. */
   readonly error: string
   readonly sinceMs?: number
 }
 
-/** For `ClusterWatch.report`: brokers know nothing of connectors. */
+/**
+ * Builds the finding for a failed connector or task. Brokers know nothing about connectors, so callers pass it to
+ * `ClusterWatch.report`.
+ */
 export function taskFailed({ connector, task, error, sinceMs }: FailedTask): Finding {
   const what = task === null ? `Connector ${connector}` : `Task ${task} of connector ${connector}`
   return {
@@ -30,7 +33,7 @@ export function taskFailed({ connector, task, error, sinceMs }: FailedTask): Fin
 
 /** Something that expires, such as a certificate or a password. */
 export interface Expiry {
-  /** As the beginning of a sentence: `The certificate of broker 2`. */
+  /** What expires, worded as the start of a sentence, such as `The certificate of broker 2`. */
   readonly what: string
   readonly subject: Finding['subject']
   readonly endsMs: number
@@ -39,7 +42,7 @@ export interface Expiry {
   readonly fix: string
 }
 
-/** For `ClusterWatch.report`. */
+/** Builds the finding for an expiry, to be passed to `ClusterWatch.report`. */
 export function expiryFinding({ what, subject, endsMs, afterwards, fix }: Expiry, nowMs: number): Finding {
   const hasExpired = endsMs <= nowMs
   const days = Math.floor((endsMs - nowMs) / DAY_MS)

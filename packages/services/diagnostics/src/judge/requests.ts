@@ -14,15 +14,18 @@ import { brokerWarning, type Finding } from '../finding.ts'
 import { clientText, percentText, quotaCommand } from '../text.ts'
 import { diagnoseSlowWrites } from './slow-writes.ts'
 
-/** A quota that only smooths a short burst is not reported. */
+/** Less throttling than this is not reported, since the quota has only smoothed a short burst. */
 const MIN_THROTTLED_MS = 3_000
-/** An error that a retry can overcome is reported after so many batches, if the client has written none. */
+/**
+ * A retriable error is reported only after this many rejected batches, and only if none of the client's writes
+ * succeeded.
+ */
 const MIN_RETRIED_BATCHES = 10
 /** Only the worst clients get a finding of each kind. */
 const MAX_CLIENTS = 3
 const SEE_LOG = 'The line "rejected a write" in the log of the broker has the details.'
 
-/** The fixes for the errors that no retry overcomes. */
+/** The suggested fix for each non-retriable error. */
 const FIXES: Readonly<Record<string, (rejected: RejectedWrites) => string>> = {
   MESSAGE_TOO_LARGE: ({ topic }) =>
     `Send smaller records and batches, or raise the limit: millrace topic alter ${commandText(topic)} --config max.message.bytes=SIZE`,
@@ -91,7 +94,7 @@ function diagnoseRejections(activities: readonly BrokerActivity[]): readonly Fin
   )
   const lasting = activities
     .flatMap((activity) => activity.rejected.map((rejected) => ({ activity, ...rejected })))
-    // The services of the nodes report their own failures.
+    // Skip the nodes' internal services, which report their own failures.
     .filter(({ user }) => user !== NODE_USER)
     .filter((row) => row.error in FIXES || (row.batches >= MIN_RETRIED_BATCHES && !writing.has(pairKey(row))))
     .toSorted((a, b) => b.batches - a.batches)

@@ -18,12 +18,12 @@ export function diagnoseRetries(retries: WaitingRetries | undefined, nowMs: numb
   }
 }
 
-/** Continues a sentence that begins with the name of the group. */
+/** Describes a group's waiting retries, as a phrase that follows the group's name. */
 export function waitingRetriesText({ waiting }: WaitingRetries): string {
   return `has ${pluralize(waiting, 'record')} waiting for a retry`
 }
 
-/** One line, such as `Last error, 3 s ago: TypeError: fetch failed.` */
+/** Formats the last error, such as `Last error, 3 s ago: TypeError: fetch failed.` */
 export function lastErrorText({ last }: WaitingRetries, nowMs: number): string {
   if (last === null || last.error === null) return 'Its workers have not recorded the error.'
   const error = last.message === null ? last.error : `${last.error}: ${last.message}`

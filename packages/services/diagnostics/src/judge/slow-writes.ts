@@ -14,19 +14,22 @@ import {
 import { brokerWarning, type Finding } from '../finding.ts'
 import { clientText, percentText, quotaCommand } from '../text.ts'
 
-/** A shorter time says more about the start of a broker than about its work. */
+/** Reports that cover less time are ignored, because broker startup would dominate them. */
 const MIN_SPAN_MS = 20_000
-/** Waits and stalls count only if there are this many, and if they make up this share. A single pause is logged. */
+/** The minimum number and share of slow waits or stalls for a finding. A single pause is only logged. */
 const MIN_EVENTS = 5
 const MIN_SHARE = 0.2
 const SATURATED = 0.9
-/** A write can wait for several fsyncs or stalls in a row, so one of them explains a wait of this many times as long. */
+/**
+ * An fsync or stall can explain a write delay of up to this multiple of its duration, because a write may wait for
+ * several in a row.
+ */
 const WAITS_PER_WRITE = 4
-/** A client with a lower rate is not the reason for a slow disk or a busy event loop. */
+/** The minimum rate at which a client can be blamed for a slow disk or a busy event loop. */
 const HEAVY_BYTES_PER_SECOND = 5e6
 const HEAVY_REQUESTS_PER_SECOND = 500
 
-/** Writes to a leader wait long for one of its followers. */
+/** A leader whose writes wait a long time for one of its followers. */
 interface SlowLink {
   readonly leader: number
   readonly follower: number
@@ -34,12 +37,12 @@ interface SlowLink {
 }
 
 /**
- * Names the causes of slow writes. A broker with a slow disk or event loop is also a slow follower of all others, so
- * the network is blamed only for the waits that these do not explain. A broker may be missing from `activities`.
+ * Finds the causes of slow writes. A broker with a slow disk or event loop also looks like a slow follower to the
+ * others, so the network is blamed only for waits that remain unexplained. `activities` may lack some brokers.
  */
 export function diagnoseSlowWrites(activities: readonly BrokerActivity[]): readonly Finding[] {
   const known = activities.filter(({ spanMs }) => spanMs >= MIN_SPAN_MS)
-  // Everything looks slow from a stalling event loop.
+  // Ignore leaders whose event loop stalls, because all their followers look slow.
   let links = known.filter((activity) => !isStalling(activity)).flatMap(slowLinks)
   const findings: Finding[] = []
   for (const activity of known) {
@@ -71,7 +74,10 @@ function slowLinks({ broker, followers }: BrokerActivity): readonly SlowLink[] {
   return followers.filter(isSlow).map(({ follower, meanMs }) => ({ leader: broker, follower, meanMs }))
 }
 
-/** Judges the event loop and the disks of a broker by its own figures. A stalling event loop lengthens its fsyncs. */
+/**
+ * Diagnoses a broker's event loop and disks from its own metrics, allowing for the fact that event loop stalls inflate
+ * fsync times.
+ */
 function ownCauses(activity: BrokerActivity, waiting: readonly SlowLink[]): readonly Finding[] {
   const { eventLoop, fsyncs, phases, spanMs } = activity
   const isBusy = isStalling(activity) || (eventLoop?.busyMs ?? 0) >= SATURATED * spanMs
@@ -81,7 +87,10 @@ function ownCauses(activity: BrokerActivity, waiting: readonly SlowLink[]): read
   return [...(hasSlowDisk ? [slowDisk(activity, waiting)] : []), ...(isBusy ? busyEventLoop(activity, waiting) : [])]
 }
 
-/** Leaders notice a cause that has just begun or ended while the follower's own means hide it, so less evidence counts. */
+/**
+ * Finds the likely reason why leaders are waiting for a follower. It accepts weaker evidence than `ownCauses`, because
+ * the follower's averages can hide a problem that has just begun or ended.
+ */
 function likelyCause(
   activity: BrokerActivity,
   links: readonly SlowLink[],
@@ -98,7 +107,8 @@ function likelyCause(
   if (hasStalled || delaysOwnWrites || peakUtilization >= SATURATED) return busyEventLoop(activity, waiting)[0]
   const isSuspect = ({ count, slow, meanMs }: Waits): boolean =>
     explains(meanMs) || slow >= Math.max(MIN_EVENTS, (MIN_SHARE / WAITS_PER_WRITE) * count)
-  // A leader counts the wait only after its own fsync, so a disk that is like its own does not explain it.
+  // A leader measures the wait only after its own fsync, so blame the follower's disk only if it is clearly slower than
+  // the leader's.
   const leaders = all.filter((other) => waiting.some(({ leader }) => leader === other.broker))
   const usual = leaders.flatMap((leader) => leader.fsyncs)
   return fsyncs.some((own) => isSuspect(own) && standsOut(own, usual)) ? slowDisk(activity, waiting) : undefined
@@ -151,7 +161,7 @@ function heaviestDiskUser({ traffic, spanMs }: BrokerActivity): { clause: string
   return null
 }
 
-/** A node without a process of its own shares its event loop with a test, and is not judged by it. */
+/** Reports a busy event loop. A node that runs inside a test shares the test's event loop, and is skipped. */
 function busyEventLoop(activity: BrokerActivity, waiting: readonly SlowLink[]): readonly Finding[] {
   const { broker, eventLoop, phases, spanMs } = activity
   if (eventLoop === null) return []
@@ -184,7 +194,7 @@ function explainCpuUse({ broker, clients, spanMs }: BrokerActivity): { reason: s
   }
 }
 
-/** Returns the broker that has the most links. Of a single link, that is the follower. */
+/** Returns the broker involved in the most slow links. For a single link, it returns the follower. */
 function commonEnd(links: readonly SlowLink[]): number {
   const ends = [...links.map(({ follower }) => follower), ...links.map(({ leader }) => leader)]
   return [...Map.groupBy(ends, (id) => id)].reduce((most, end) => (end[1].length > most[1].length ? end : most))[0]

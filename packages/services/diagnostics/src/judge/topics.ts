@@ -7,9 +7,9 @@ import { diagnoseUploads } from './uploads.ts'
 /** What the topic checks need to know about the cluster. */
 export interface BrokerSet {
   readonly running: ReadonlySet<number>
-  /** Including those that are down. */
+  /** The number of brokers, including those that are down. */
   readonly count: number
-  /** Absent if no broker has a rack. */
+  /** The planner that checks rack placement, or undefined if no broker has a rack. */
   readonly planner?: ReplicaPlanner
 }
 
@@ -61,7 +61,7 @@ function checkOffline({ name, partitions }: TopicFacts, { running }: BrokerSet):
 }
 
 function checkUnderMinIsr({ name, partitions, minInSync }: TopicFacts, { running }: BrokerSet): Finding | null {
-  // A partition with fewer replicas than the setting needs all of them.
+  // A partition with fewer replicas than `min.insync.replicas` needs all of them in sync.
   const neededOf = ({ replicas }: PartitionFacts): number => Math.min(minInSync ?? 0, replicas.length)
   const refusing = partitions.filter((partition) => partition.isr.length < neededOf(partition))
   const [first] = refusing
@@ -98,7 +98,7 @@ function checkUnderReplicated({ name, partitions }: TopicFacts, { running }: Bro
   }
 }
 
-/** With one broker there can be no other replica. */
+/** Reports partitions with a single replica, unless the cluster has only one broker. */
 function checkSingleReplica({ name, partitions }: TopicFacts, { count }: BrokerSet): Finding | null {
   const single = partitions.filter(({ replicas }) => replicas.length === 1)
   const [first] = single
@@ -115,7 +115,10 @@ function checkSingleReplica({ name, partitions }: TopicFacts, { count }: BrokerS
   }
 }
 
-/** With fewer racks than replicas some must share one, so only what a move would improve is reported. */
+/**
+ * Reports replicas that share a rack, but only if a reassignment would improve that. With too few racks, sharing is
+ * unavoidable.
+ */
 function checkRackSpread({ name, partitions }: TopicFacts, { planner }: BrokerSet): Finding | null {
   if (planner === undefined) return null
   const affected = partitions.filter(({ replicas }) => planner.spread(replicas) !== null)

@@ -2,7 +2,7 @@ import { durationText, sizeText } from '@millrace/base'
 import type { Finding } from '../finding.ts'
 import type { PartitionState } from '../snapshot.ts'
 
-/** As in the alert MillraceUploadsBehind. */
+/** How long a segment may wait for its upload. This matches the alert MillraceUploadsBehind. */
 const MAX_WAIT_MS = 15 * 60_000
 
 /** A finding if sealed segments of a tiered topic have waited too long for their upload; otherwise null. */

@@ -13,7 +13,7 @@ const MIN_SAMPLES = 10
 /** No forecast is made for a disk that would take years to fill. */
 const FORECAST_MS = 365 * 24 * HOUR_MS
 
-/** The disks and the traffic of a broker. */
+/** Tracks the disk usage and traffic of a broker. */
 export class BrokerTracker {
   readonly usedSamples = new Samples(MINUTE_MS)
   readonly phaseSamples = new Map(PRODUCE_PHASES.map((phase) => [phase, new Samples(10_000)]))
@@ -56,7 +56,7 @@ export class BrokerTracker {
     for (const [phase, samples] of this.phaseSamples) samples.add(atMs, activity?.phases[phase].meanMs ?? null)
   }
 
-  /** The broker no longer responds. */
+  /** Clears the traffic figures when the broker stops responding. */
   trafficUnknown(): void {
     this.activity = this.traffic = this.writtenPerSecond = this.readPerSecond = null
     this.fullPaths = []
@@ -75,7 +75,7 @@ export class BrokerTracker {
   }
 }
 
-/** The slope of the line that fits best, in units an hour; null if there are too few values. */
+/** Returns the slope of the best-fit line in units per hour, or null if there are too few values. */
 export function growthPerHour({ stepMs, values }: Series): number | null {
   const known = Array.from(values, (value, at) => ({ hours: (at * stepMs) / HOUR_MS, value })).filter(
     ({ value }) => !Number.isNaN(value),
@@ -111,7 +111,10 @@ export function parseFullPaths(metrics: string): readonly string[] {
   )
 }
 
-/** One directory per disk. Directories on the same disk have the same size and, allowing for concurrent writes, the same free space. */
+/**
+ * Returns one directory per disk. Directories are assumed to share a disk if they report the same size and nearly the
+ * same free space.
+ */
 function distinctDisks(directories: readonly DirectoryState[]): readonly DirectoryState[] {
   const isSame = (one: DirectoryState, other: DirectoryState): boolean =>
     one.totalBytes === other.totalBytes &&
@@ -122,7 +125,7 @@ function distinctDisks(directories: readonly DirectoryState[]): readonly Directo
   )
 }
 
-/** Null if nothing is known. */
+/** Sums the known values, or returns null if there are none. */
 function total(values: readonly (number | null)[]): number | null {
   const known = values.filter((value) => value !== null)
   return known.length === 0 ? null : known.reduce((sum, value) => sum + value, 0)

@@ -9,22 +9,22 @@ const MINUTE_MS = 60_000
 /** Brokers serve the first request from memory, so after this timeout the cluster is considered unreachable. */
 const FIRST_CALL_MS = 5_000
 
-/** Keeps what is known of the cluster itself, its brokers and their disks. */
+/** Reads and tracks the cluster's identity, brokers and disks. */
 export class BrokersReader {
   clusterId = ''
   clusterName: string | undefined
   controller: number | null = null
-  /** By id, including those that are down. */
+  /** All brokers in ID order, including those that are down. */
   brokers: readonly BrokerDescription[] = []
   trackers: ReadonlyMap<number, BrokerTracker> = new Map()
   backup: BackupStatus | null = null
   features: readonly Feature[] = []
-  /** Whether a broker has reported restore points. Other clusters are spared the requests. */
+  /** Whether a broker has reported restore points. If none has, the requests for the backup status are skipped. */
   private hasBackups = false
   private readonly disks = new PeriodicTask(MINUTE_MS)
   private readonly levels = new PeriodicTask(MINUTE_MS)
 
-  /** The ids of those that serve clients. */
+  /** The IDs of the brokers that are serving clients. */
   get running(): readonly number[] {
     return this.brokers.filter(({ fenced }) => !fenced).map(({ id }) => id)
   }
@@ -43,7 +43,8 @@ export class BrokersReader {
     this.controller = await context.gaps.capture('The active controller', () => activeController(context, controllerId))
     await this.disks.runIfDue(world, () => this.readDisks(context))
     if (this.hasBackups) this.backup = await context.gaps.capture('Restore points', () => admin.backupStatus(limits))
-    // The notice of an unfinished upgrade must disappear as soon as the operator has finalized it.
+    // During an upgrade, read the features on every refresh, so that the notice disappears as soon as the upgrade is
+    // finalized.
     if (diagnoseUpgrade(this.features) !== null) await this.readFeatures(context)
     else await this.levels.runIfDue(world, () => this.readFeatures(context))
   }
@@ -60,7 +61,7 @@ export class BrokersReader {
           const directories = await admin.logDirs.describe([id], { ...limits, partitions: [] })
           const tracker = this.trackers.get(id) ?? new BrokerTracker()
           tracker.recordDirectories(directories, world.wallMs())
-          // Without permission to describe configs, the free space is still known.
+          // Ignore errors: free space can be reported even without permission to describe configs.
           const settings = await admin.brokerConfigs(id, limits).catch(() => null)
           if (settings !== null) tracker.minFreeBytes = parseMinFreeBytes(settings)
           if (settings !== null && id === this.running[0])
@@ -75,7 +76,10 @@ export class BrokersReader {
   }
 }
 
-/** With KRaft, metadata names an arbitrary broker as the controller, because all brokers forward changes to the active one. */
+/**
+ * Finds the active controller from the quorum, because with KRaft the metadata response names an arbitrary broker as
+ * controller.
+ */
 async function activeController({ admin, limits }: RefreshContext, named: number): Promise<number | null> {
   try {
     const { leaderId } = await admin.quorum.describe(limits)

@@ -8,7 +8,7 @@ const AGAIN_MS = 60_000
 
 export interface CertificateWatchOptions {
   readonly client: Client
-  /** As clients of the cluster connect. */
+  /** The TLS options that the cluster's clients use. */
   readonly tls: TlsOptions
   /** Receives the expiring certificates, like `ClusterWatch.report`. */
   report(source: string, findings: readonly Finding[]): void

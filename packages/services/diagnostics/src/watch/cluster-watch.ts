@@ -22,19 +22,22 @@ const FIRST_EVERY_MS = 2_000
 const FIRST_REFRESHES = 5
 
 export interface ClusterWatchOptions {
-  /** Needs permission to describe the cluster, its topics, groups and configs. Anything denied becomes a gap. The watch does not close it. */
+  /**
+   * A client that may describe the cluster, its topics, groups and configs. Anything denied is listed in the snapshot's
+   * `gaps`. The watch does not close the client.
+   */
   readonly client: Client
-  /** Null for clusters whose nodes have no HTTP endpoints, such as Apache Kafka. */
+  /** The nodes' HTTP endpoints, or null for clusters that have none, such as Apache Kafka. */
   readonly nodes: NodeEndpoints | null
-  /** Default: those of the process. */
+  /** The clocks and timers. Default: the real ones. */
   readonly world?: WatchWorld
   /** The refresh interval while pages are being viewed. A large cluster is read less often. Default 10 s. */
   readonly everyMs?: number
 }
 
 /**
- * Keeps a snapshot of a cluster, and the series of the last hour. It works with Millrace and with Apache Kafka. Each refresh is done in small parts, so that it
- * never holds up the event loop for long, and those of a large cluster are further apart, up to a minute.
+ * Maintains a snapshot of a Millrace or Apache Kafka cluster, and an hour of history. Each refresh runs in small
+ * slices, so it never blocks the event loop for long. Large clusters are refreshed less often, up to a minute apart.
  */
 export class ClusterWatch implements ClusterView {
   snapshot: ClusterSnapshot | null = null
@@ -90,8 +93,8 @@ export class ClusterWatch implements ClusterView {
   }
 
   /**
-   * Adds external findings to the next snapshots, such as failed connector tasks (`taskFailed`) or expiring certificates (`expiring`). It
-   * replaces what the same source has reported before.
+   * Adds external findings to future snapshots, such as failed connector tasks (`taskFailed`) or expiring certificates
+   * (`expiryFinding`). They replace the earlier findings from the same source.
    */
   report(source: string, findings: readonly Finding[]): void {
     this.reports.set(source, findings)
@@ -101,7 +104,10 @@ export class ClusterWatch implements ClusterView {
     return this.world.now() - this.viewedMs < VIEWED_MS
   }
 
-  /** Limits the load on a large cluster: the interval is at least one second per thousand partitions, and ten when idle. */
+  /**
+   * Returns the pause before the next refresh. To limit the load, it is at least one second per thousand partitions, or
+   * ten while no page is being viewed.
+   */
   private pauseMs(tookMs: number, everyMs: number): number {
     let sizeMs = 0
     for (const { metadata } of this.topics.trackers.values()) sizeMs += metadata.partitions.length
@@ -199,7 +205,10 @@ export class ClusterWatch implements ClusterView {
   }
 }
 
-/** As the brokers count it, or else the sum of what is known of the topics. Null if nothing is known. */
+/**
+ * Returns the cluster's traffic from the brokers' counters, falling back to the sum over topics. Returns null if
+ * neither is known.
+ */
 function totalTraffic(
   { brokers, topics }: ClusterSnapshot,
   direction: 'writtenPerSecond' | 'readPerSecond',

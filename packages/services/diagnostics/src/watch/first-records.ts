@@ -4,7 +4,7 @@ import type { GroupTracker, TrackedPosition } from './group-tracker.ts'
 import type { RefreshContext } from './refresh-context.ts'
 import type { NodeEndpoints } from './traffic-reader.ts'
 
-/** In one refresh. */
+/** The maximum number of partitions that are checked in one refresh. */
 const MAX_PARTITIONS = 500
 const MAX_GROUPS = 20
 
@@ -14,8 +14,10 @@ interface LagCheck {
 }
 
 /**
- * Transaction markers and aborted records can follow the offset of a group that is caught up. Only a fetch distinguishes them from records. Without
- * the Read permission, the group coordinator is queried, if it is a Millrace node.
+ * Finds each group's first unread record. A caught-up group can appear to lag if only transaction markers or aborted
+ * records follow its offset, and only a fetch can tell.
+ *
+ * Without Read permission, this queries the group coordinator instead, if it is a Millrace node.
  */
 export async function findFirstRecords(
   { admin, limits, slices, world }: RefreshContext,
@@ -38,7 +40,8 @@ export async function findFirstRecords(
     .map(async (tracker) => [tracker, await fetchReportedLag(tracker, nodes)] as const)
   const reported = new Map(await Promise.all(answers))
   for (const [at, { tracker, position }] of asked.entries()) {
-    // It is among the first at the next refresh.
+    // This group was over the limit of coordinator queries. Leave it unchecked, so that the next refresh handles it
+    // early.
     if (denied.has(tracker) && !reported.has(tracker)) continue
     const { offset, state } = found[at] as FirstRecord
     tracker.recordFirstUnread(
@@ -49,7 +52,7 @@ export async function findFirstRecords(
   }
 }
 
-/** Empty if the coordinator does not report it. */
+/** Fetches a group's lag from its coordinator, or returns an empty list if it is not reported. */
 async function fetchReportedLag(
   { listing, membership }: GroupTracker,
   nodes: NodeEndpoints | null,

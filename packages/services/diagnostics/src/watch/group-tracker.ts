@@ -10,21 +10,29 @@ const MINUTE_MS = 60_000
 const TREND_MS = 5 * MINUTE_MS
 /** The max number of markers expected at the end of a partition. */
 const MAX_MARKERS = 5
-/** Compaction may remove a record that was found. */
+/**
+ * How soon to look up the first unread record again, by the last result. Even a record that was found may be compacted
+ * away.
+ */
 const RECHECK_MS = { open: 0, denied: MINUTE_MS, found: 10 * MINUTE_MS }
-/** A tiered topic is not compacted, and each fetch may make the broker download megabytes. */
+/**
+ * Tiered topics are rechecked rarely: they are not compacted, and each fetch may make the broker download megabytes.
+ */
 const TIERED_RECHECK_MS = { ...RECHECK_MS, found: 24 * 60 * MINUTE_MS }
 
 export type GroupOffset = CommittedOffset | ShareOffset
 
 export interface TrackedPosition extends Position {
-  /** The topic can be recreated under the same name. */
+  /** The topic ID, which reveals when the topic has been recreated. */
   readonly topicId: string
   readonly isTiered: boolean
   readonly end: number
-  /** `offset` is past it if transaction markers or aborted records follow, which consumers skip. */
+  /**
+   * The committed offset. `offset` is higher if transaction markers or aborted records follow, since consumers skip
+   * them.
+   */
   readonly committed: number
-  /** Whether the group had committed the same at the refresh before. */
+  /** Whether the committed offset is unchanged since the previous refresh. */
   readonly hasStayed: boolean
   /** When to check next whether there is a record at `offset`; 0 if it was never checked. */
   readonly checkAtMs: number
@@ -34,11 +42,11 @@ export interface TrackedPosition extends Position {
 export interface GroupMembership {
   readonly members: number
   readonly coordinator: number
-  /** The topics that its members subscribe to. */
+  /** The topics that the group's members subscribe to. */
   readonly topics?: readonly string[]
 }
 
-/** What is known of a group. */
+/** Tracks a group's members, offsets and lag across refreshes. */
 export class GroupTracker {
   listing: GroupListing
   membership: GroupMembership | null = null
@@ -47,16 +55,16 @@ export class GroupTracker {
   readonly unreadSamples = new Samples(MINUTE_MS)
   readonly behindSamples = new Samples(MINUTE_MS)
   private positions: Map<string, TrackedPosition> | null = null
-  /** The last known positions. One failed offset fetch must not reset the time since which a group is stuck. */
+  /** The last known positions, kept so that a failed offset fetch does not reset how long a group has been stuck. */
   private lastPositions: ReadonlyMap<string, TrackedPosition> = new Map()
-  /** Topics with a partition whose end is unknown. `unread` and `behindMs` are those of the other partitions. */
+  /** The topics that have a partition with an unknown end offset. `unread` and `behindMs` exclude such partitions. */
   private withoutEnd = new Set<string>()
   private unread: number | null = null
   private behindMs: number | null = null
   private lagByTopic: readonly TopicLag[] = []
   private emptySinceMs: number | null = null
   private hadMembers = false
-  /** The unread records at the beginning of the last minutes. */
+  /** The lag a few minutes ago, from which the trend is computed. */
   private before: { readonly atMs: number; readonly unread: number } | null = null
   private growth: number | null = null
 
@@ -68,7 +76,7 @@ export class GroupTracker {
     return this.listing.type === 'share'
   }
 
-  /** Null for a group whose members the client cannot describe, unless its state is Empty. */
+  /** The number of members, or null if the client cannot describe this group and it is not Empty. */
   get members(): number | null {
     return this.membership?.members ?? (this.listing.state === 'Empty' ? 0 : null)
   }
@@ -85,7 +93,7 @@ export class GroupTracker {
     )
   }
 
-  /** Records the offset of the first unread record in such a partition. */
+  /** Records the offset of the first unread record for one of the `uncertainPositions`. */
   recordFirstUnread(position: TrackedPosition, { offset, state }: FirstRecord, atMs: number): void {
     const unread = Math.max(0, Math.min(position.unread, position.end - offset))
     const stillSinceMs = unread === 0 ? null : position.stillSinceMs
@@ -152,7 +160,7 @@ export class GroupTracker {
     }
   }
 
-  /** Sorted. */
+  /** Returns the group's topics, sorted by name. */
   topics(): readonly string[] {
     const known = Array.from(this.positions?.values() ?? [], ({ topic }) => topic)
     return [...new Set([...known, ...this.withoutEnd])].toSorted()
@@ -172,7 +180,7 @@ export class GroupTracker {
     }
   }
 
-  /** A value that is known for only some partitions is unknown for the group. */
+  /** Returns a group total, or null if it does not cover all partitions. */
   private ofAll(value: number | null): number | null {
     return this.withoutEnd.size === 0 ? value : null
   }
@@ -183,12 +191,13 @@ export class GroupTracker {
     if (end === null) return null
     const { topicId } = tracker.metadata
     const last = this.lastPositions.get(partitionKey(committed))
-    // A truncated log may have different records now.
+    // Discard the last position if the log was truncated, since its offsets may now hold different records.
     const before = last?.topicId === topicId && last.committed === committed.offset && last.end <= end ? last : null
     const offset = before?.offset ?? committed.offset
-    // The offsets were read after the ends, and records before the start were deleted.
+    // Deleted records are not lag. Clamp at 0, because the committed offset was read after the end offset and may
+    // exceed it.
     const left = Math.max(0, end - Math.max(offset, tracker.starts[partition] ?? 0))
-    // A share group also finishes records beyond its start offset.
+    // Prefer the lag that a share group reports, because it may have finished records beyond its start offset.
     const unread = 'lag' in committed ? Math.min(left, committed.lag ?? left) : left
     const stillSinceMs = unread === 0 ? null : since(before?.stillSinceMs ?? null, atMs)
     const search = { committed: committed.offset, hasStayed: before !== null, checkAtMs: before?.checkAtMs ?? 0 }
@@ -199,7 +208,7 @@ export class GroupTracker {
     const { before } = this
     const unread = this.ofAll(this.unread)
     if (unread === null) return
-    // The trend also restarts after the clock was set back.
+    // `Math.abs` also restarts the trend if the clock was set back.
     if (before !== null && Math.abs(atMs - before.atMs) < TREND_MS) return
     this.growth = before === null ? null : unread - before.unread
     this.before = { atMs, unread }

@@ -11,9 +11,12 @@ import type { TopicTracker } from './topic-tracker.ts'
 import type { NodeEndpoints } from './traffic-reader.ts'
 
 const MINUTE_MS = 60_000
-/** A chunk of this size is processed in a few milliseconds. */
+/** The number of groups per chunk, small enough to process in a few milliseconds. */
 const GROUPS = 50
-/** Where the brokers' time index is asked for the ages of records that are older than the watch. */
+/**
+ * The ages at which offsets are looked up by timestamp, to estimate the age of records written before the watch
+ * started.
+ */
 const AGES_MS = [10_080, 4_320, 1_440, 720, 360, 180, 60, 20, 5, 1].map((minutes) => minutes * MINUTE_MS)
 const MAX_AGES = 1_000
 
@@ -22,14 +25,17 @@ const DESCRIBED: ReadonlySet<string> = new Set(['', 'classic', 'consumer', 'shar
 
 type Topics = ReadonlyMap<string, TopicTracker>
 
-/** Keeps what is known of all groups. */
+/** Reads and tracks all groups. */
 export class GroupsReader {
   trackers: ReadonlyMap<string, GroupTracker> = new Map()
   /** The subscriptions to topics that do not exist. */
   waiting: readonly MissingUse[] = []
   private readonly memberships = new PeriodicTask(MINUTE_MS)
   private readonly nodes: NodeEndpoints | null
-  /** Shrinks after a failure, because searches in remote storage may not all fit into the timeout of one call. */
+  /**
+   * The number of age lookups per refresh. It shrinks after a failure, because lookups in remote storage can make the
+   * call time out.
+   */
   private maxAges = MAX_AGES
 
   constructor(nodes: NodeEndpoints | null) {
@@ -56,7 +62,10 @@ export class GroupsReader {
     }
   }
 
-  /** A membership can be a minute old, so the groups that seem to wait are described again. */
+  /**
+   * Finds groups that subscribe to missing topics. Candidates are described again, because cached memberships can be a
+   * minute old.
+   */
   private readWaiting({ admin, limits }: RefreshContext, listed: Topics): Promise<readonly MissingUse[]> {
     const suspects = [...this.trackers].filter(([, { membership }]) =>
       membership?.topics?.some((topic) => !listed.has(topic)),
@@ -72,10 +81,10 @@ export class GroupsReader {
     const found = new Map<string, GroupTracker>()
     for (const listing of listed) {
       const before = this.trackers.get(listing.groupId)
-      // A deleted group's name can be reused for a group of the other kind.
+      // Use a new tracker if a deleted consumer group's name now belongs to a share group, or vice versa.
       const known = before?.isShare === (listing.type === 'share') ? before : undefined
       const tracker = known ?? new GroupTracker(listing)
-      // Members have come or gone.
+      // A new group or a state change means that members have joined or left.
       if (known === undefined || known.listing.state !== listing.state) this.memberships.markDue()
       tracker.listing = listing
       found.set(listing.groupId, tracker)
@@ -136,7 +145,10 @@ export class GroupsReader {
     }
   }
 
-  /** Offset trails start with this watch. For older lag, the brokers' time index gives the end offsets at some earlier times. */
+  /**
+   * Extends offset histories to before the watch started, by looking up offsets by timestamp. This gives the age of
+   * older lag.
+   */
   private async readAges(context: RefreshContext, topics: Topics): Promise<void> {
     const { slices, world } = context
     const asked = new Map<string, TopicPartition & { readonly marks: OffsetSample[] }>()
@@ -153,7 +165,7 @@ export class GroupsReader {
       if (partitions.length === 0) return
       const timeMs = world.wallMs() - age
       const offsets = await endsAt(context, partitions, timeMs)
-      // One without a leader is asked again at the next refresh.
+      // A partition without a leader is dropped here, and retried at the next refresh.
       partitions = partitions.filter((one, at) => {
         const offset = offsets[at] ?? null
         if (offset !== null) one.marks.push({ timeMs, offset })
@@ -165,7 +177,7 @@ export class GroupsReader {
   }
 }
 
-/** The end offsets at a given time; null without a leader. */
+/** Returns each partition's end offset as of the given time, or null if it has no leader. */
 async function endsAt(
   { admin, limits }: RefreshContext,
   partitions: readonly TopicPartition[],
@@ -174,7 +186,8 @@ async function endsAt(
   const topicPartitions = partitions.map(({ topic, partition }) => ({ topic, partition }))
   const found = await admin.partitionOffsets(topicPartitions, { timestamp }, limits)
   if (!found.includes(null)) return found
-  // Null means no record since then, or no leader. It is trusted only if it is returned both before and after a leader has responded.
+  // Null can mean either no later record or no leader. Use the end offset only if the lookup still returns null after a
+  // leader has responded.
   const ends = await admin.partitionOffsets(topicPartitions, 'latest', limits)
   const again = await admin.partitionOffsets(topicPartitions, { timestamp }, limits)
   return found.map((offset, at) => offset ?? again[at] ?? ends[at] ?? null)

@@ -9,8 +9,8 @@ export interface Sample {
 }
 
 /**
- * The samples of one metric. Only its lines, which are adjacent, are parsed: a node with many groups and partitions reports a hundred
- * thousand others.
+ * Parses the samples of one metric. It reads only that metric's block of lines, because a large node can report a
+ * hundred thousand lines.
  */
 export function* parseSamples(text: string, name: string): Generator<Sample, void, undefined> {
   let at = text.indexOf(`\n# TYPE ${name} `)

@@ -6,10 +6,10 @@ import { parseSamples } from './metrics-text.ts'
 import { partialResults } from './refresh-context.ts'
 
 const GROUPS_PER_REQUEST = 50
-/** The client IDs of Millrace's tools, which look up whatever their user names. */
+/** The client IDs of Millrace's own tools. They are ignored, because they look up any name that a user types. */
 const TOOL = /^(?:(?:test-cluster-)?console|millrace-(?:cli|apply|migrate|migration))$/
 
-/** The other topics are created when they are first needed. */
+/** Whether a topic's absence is a problem. Internal and companion topics are created on demand. */
 function mustExist(topic: string): boolean {
   return ownerOf(topic) === null && !isDeliveryTopic(topic) && !isInternalTopic(topic)
 }
@@ -19,7 +19,10 @@ export function neededTopics({ members }: GroupDescription): readonly string[] {
   return [...new Set(members.flatMap(({ subscription = [] }) => subscription))].filter(mustExist)
 }
 
-/** The subscriptions of these groups to missing topics. Their offsets cannot tell, because a deletion removes them. */
+/**
+ * Finds these groups' subscriptions to missing topics. Offsets cannot show them, because deleting a topic deletes its
+ * offsets.
+ */
 export async function findWaitingGroups(
   admin: Admin,
   groupIds: readonly string[],
@@ -36,7 +39,7 @@ export async function findWaitingGroups(
         if (!listed.has(topic)) uses.push({ topic, role: 'group', name: group.groupId })
   }
   if (uses.length === 0) return []
-  // A list also omits the topics that this user may not describe. A request by name tells them apart.
+  // Describe the topics by name, because a listing also omits topics that exist but are not authorized.
   const names = [...new Set(uses.map(({ topic }) => topic))]
   const outcomes: readonly unknown[] = await admin.describeTopics(names, limits).catch((error: unknown) => {
     if (error instanceof BatchError) return error.outcomes
@@ -50,7 +53,10 @@ function isUnknownTopic(outcome: unknown): boolean {
   return outcome instanceof KafkaError && outcome.code === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
 }
 
-/** Collects the clients that keep asking for missing topics. A client may ask one node, and write to another. */
+/**
+ * Collects the clients that keep requesting missing topics. It combines all nodes, because a client may request
+ * metadata from one and write to another.
+ */
 export class WaitingClients {
   private readonly lookups: (readonly string[])[] = []
   private readonly producers = new Set<string>()

@@ -7,18 +7,21 @@ export interface OffsetSample {
 const MAX_SAMPLES = 60
 
 /**
- * Samples the end offset of a partition over time, to estimate the age of a group's first unread record. Kafka stores no such index; reading
- * each record would be the only exact way. kafka-lag-exporter does the same.
+ * Samples a partition's end offset over time to estimate the age of a group's first unread record, as
+ * kafka-lag-exporter does. Kafka has no index from offset to time, so an exact age would require fetching the record.
  */
 export class OffsetHistory {
-  /** Both are monotonic. For an idle period the same offset appears twice, with the first and the last time. */
+  /**
+   * The sampled offsets and times, both ascending. An idle period appears as the same offset twice, with its first and
+   * last time.
+   */
   private offsets: number[] = []
   private times: number[] = []
   private readonly everyMs: number
   /** Whether `addOlder` was called. */
   hasOlder = false
 
-  /** Increasing end offsets less than `everyMs` apart are merged into one mark. */
+  /** While the end offset is rising, samples less than `everyMs` apart are merged. */
   constructor(everyMs = 60_000) {
     this.everyMs = everyMs
   }
@@ -26,7 +29,7 @@ export class OffsetHistory {
   /** Records the end offset at this time. */
   add({ offset, timeMs }: OffsetSample): void {
     const last = this.offsets.length - 1
-    // Records were lost in an election, or the clock was set back.
+    // Start over if records were lost in an election, or the clock was set back.
     if (last >= 0 && (offset < this.offsetAt(last) || timeMs <= this.timeAt(last))) this.clear()
     if (this.replacesLast({ offset, timeMs })) this.offsets.length = this.times.length = last
     this.offsets.push(offset)
@@ -60,12 +63,15 @@ export class OffsetHistory {
     const after = this.offsets.findIndex((end) => end > offset)
     if (after === -1) return null
     if (after === 0) return this.timeAt(0)
-    // It was written when the end went to the offset after it.
+    // Interpolate the time at which the end offset reached `offset + 1`.
     const part = (offset + 1 - this.offsetAt(after - 1)) / (this.offsetAt(after) - this.offsetAt(after - 1))
     return this.timeAt(after - 1) + part * (this.timeAt(after) - this.timeAt(after - 1))
   }
 
-  /** A mark in the middle of a rise or of an idle period adds no information. */
+  /**
+   * Whether the new sample can replace the last one, which adds nothing if it is in the middle of a rise or an idle
+   * period.
+   */
   private replacesLast({ offset, timeMs }: OffsetSample): boolean {
     const last = this.offsets.length - 1
     if (last < 1) return false
@@ -74,7 +80,10 @@ export class OffsetHistory {
     return before < latest && timeMs - this.timeAt(last - 1) < this.everyMs
   }
 
-  /** Removes the sample whose neighbours are closest for their age. So older samples are further apart, and the history reaches back for days. */
+  /**
+   * Removes the sample whose neighbors are closest together relative to its age. Older samples become sparser, so the
+   * history can span days.
+   */
   private downsample(): void {
     const now = this.timeAt(this.times.length - 1)
     let [minGap, chosen] = [Number.POSITIVE_INFINITY, 1]

@@ -1,14 +1,17 @@
 import type { PartitionMetadata } from '@millrace/client'
 import type { TopicTracker } from './topic-tracker.ts'
 
-/** A partition to ask for, with the track of its topic. */
+/** A partition to query, with its topic's tracker. */
 export interface TrackedPartition {
   readonly tracker: TopicTracker
   readonly topic: string
   readonly partition: number
 }
 
-/** Finds the partitions that a broker must be asked for, chunk by chunk: a list of all would hold up the event loop in a large cluster. */
+/**
+ * Yields the partitions to query from a broker in chunks, because building the whole list would block the event loop in
+ * a large cluster.
+ */
 export function* partitionChunks(
   trackers: Iterable<TopicTracker>,
   size: number,
@@ -26,7 +29,6 @@ export function* partitionChunks(
   if (chunk.length > 0) yield chunk
 }
 
-/** Without the track, for a call of the client. */
 export function toTopicPartition({ topic, partition }: TrackedPartition): {
   readonly topic: string
   readonly partition: number

@@ -3,20 +3,23 @@ import { type Admin, BatchError, type CallOptions, type Client, ConnectionError,
 import type { Gap } from '../snapshot.ts'
 import type { WatchWorld } from './watch-world.ts'
 
-/** What each part of a refresh works with. */
+/** The context shared by all parts of a refresh. */
 export interface RefreshContext {
   readonly client: Client
   readonly admin: Admin
   readonly world: WatchWorld
   readonly slices: TimeSlicer
   readonly gaps: Gaps
-  /** For each call to the cluster. */
+  /** The timeout and abort signal for each call to the cluster. */
   readonly limits: CallOptions
   /** Brokers that did not respond during this refresh. */
   readonly silent: Set<number>
 }
 
-/** Queries one broker; a timeout becomes a gap. The broker is then skipped for the rest of the refresh, because every request would time out. */
+/**
+ * Queries one broker, and records a timeout in `gaps`. After a timeout the broker is skipped for the rest of the
+ * refresh, since further requests would time out too.
+ */
 export async function queryBroker(
   { gaps, silent }: RefreshContext,
   { id, what }: { readonly id: number; readonly what: string },
@@ -37,10 +40,10 @@ function isUnresponsive(error: unknown): boolean {
   return error instanceof TimeoutError || error instanceof ConnectionError
 }
 
-/** What could not be read at the last attempt. */
+/** Tracks the data that could not be read at the last attempt, and why. */
 export class Gaps {
   private readonly reasons = new Map<string, string>()
-  /** The brokers that gaps are about. */
+  /** The broker that each broker-specific gap belongs to. */
   private readonly brokers = new Map<string, number>()
 
   /** Runs a part of a refresh. If it fails, records the reason as a gap and returns null, so that the other parts continue. */
@@ -55,14 +58,14 @@ export class Gaps {
     }
   }
 
-  /** The same for data that only one broker has. A broker that is down has no such gap. */
+  /** Like `capture`, for data from a single broker. The gap is not reported if that broker is down. */
   captureForBroker<T>(id: number, what: string, read: () => Promise<T>): Promise<T | null> {
     const whose = `${what} of broker ${id}`
     this.brokers.set(whose, id)
     return this.capture(whose, read)
   }
 
-  /** A null `why` clears the gap. */
+  /** Records a gap, or clears it if `why` is null. */
   set(what: string, why: string | null): void {
     if (why === null) this.reasons.delete(what)
     else this.reasons.set(what, why)
@@ -107,7 +110,6 @@ export class PeriodicTask {
     this.everyMs = everyMs
   }
 
-  /** Runs it if it is due. */
   async runIfDue(world: WatchWorld, run: () => Promise<void>): Promise<void> {
     const begunMs = world.now()
     if (begunMs < this.dueMs) return
@@ -116,7 +118,7 @@ export class PeriodicTask {
     this.dueMs = begunMs + Math.max(this.everyMs, Math.min(20 * (endedMs - begunMs), MAX_MS))
   }
 
-  /** Makes it due at the next refresh. */
+  /** Makes the task run at the next refresh. */
   markDue(): void {
     this.dueMs = Number.NEGATIVE_INFINITY
   }

@@ -9,7 +9,7 @@ const CONCURRENCY = 8
 const FETCH_BYTES = 1_024
 const WHAT = 'Waiting retries'
 
-/** The retry topics that have a schedule, each with the leader of that schedule. */
+/** Maps each retry topic that has a schedule topic to the leader of that schedule topic. */
 export function retrySchedules(topics: readonly TopicMetadata[]): ReadonlyMap<string, number> {
   const leaders = new Map<string, number>()
   for (const { name, partitions } of topics) {

@@ -2,11 +2,11 @@ import type { Series } from '../view.ts'
 
 const HOUR_MS = 3_600_000
 
-/** The values of the last hour at even intervals, in little memory. */
+/** A compact ring buffer of the last hour's values, at even intervals. */
 export class Samples {
   private readonly stepMs: number
   private readonly values: Float32Array
-  /** The number of the newest interval since 1970. */
+  /** The index of the newest interval, counted from 1970. */
   private newest = -1
   private oldest = -1
 
@@ -15,11 +15,11 @@ export class Samples {
     this.values = new Float32Array(HOUR_MS / stepMs)
   }
 
-  /** The last value of an interval wins. Intervals without one are unknown. */
+  /** Records a value, replacing any earlier value in the same interval. Intervals without a value stay unknown. */
   add(atMs: number, value: number | null): void {
     const interval = Math.floor(atMs / this.stepMs)
     const { length } = this.values
-    // The clock was set back, or nothing was added for an hour.
+    // Start over if the clock was set back, or nothing was added for an hour.
     if (this.newest < 0 || interval < this.newest || interval - this.newest >= length) this.oldest = interval
     else for (let at = this.newest + 1; at < interval; at++) this.values[at % length] = Number.NaN
     this.newest = interval

@@ -18,18 +18,17 @@ import type { TopicTracker } from './topic-tracker.ts'
 import { diagnoseRequests } from '../judge/requests.ts'
 import { diagnoseUpgrade } from '../judge/upgrade.ts'
 
-/** All that a snapshot is made from. */
 export interface SnapshotSources {
   readonly cluster: BrokersReader
   readonly topics: TopicsReader
   readonly groups: ReadonlyMap<string, GroupTracker>
-  /** What others have found, such as failed tasks of connectors. */
+  /** Findings from external sources, such as failed connector tasks. */
   readonly reported: readonly Finding[]
   readonly missing?: readonly MissingUse[]
   readonly memory: FindingTracker
 }
 
-/** Prepares what pages show. */
+/** Builds a snapshot from the readers' current state. */
 export async function takeSnapshot(
   known: SnapshotSources,
   { gaps, slices, world }: RefreshContext,
@@ -144,7 +143,7 @@ async function groupStates(
   nowMs: number,
   slices: Slices,
 ): Promise<{ readonly states: Map<string, GroupState>; readonly findings: readonly Finding[] }> {
-  // The group of a sink has this name in Kafka Connect.
+  // Key failures by the name that Kafka Connect gives to a sink's consumer group.
   const failed = new Map(
     reported
       .filter(({ kind }) => kind === 'task-failed')
@@ -166,11 +165,11 @@ async function groupStates(
   return { states, findings }
 }
 
-/** Gives a topic or group its finding with the time at which it began. */
+/** Replaces a topic's or group's `risk` with the same finding, now including its start time. */
 function attachFinding(finding: Finding, topics: Map<string, TopicState>, groups: Map<string, GroupState>): void {
   const { kind, subject } = finding
   const [topic, group] = [topics.get(subject?.name ?? ''), groups.get(subject?.name ?? '')]
-  // A topic that fills a disk can have that as its risk instead.
+  // Compare the kinds, because the topic's risk may instead be that it is filling a disk.
   if (subject?.type === 'topic' && topic?.risk?.kind === kind) topics.set(topic.name, { ...topic, risk: finding })
   if (subject?.type === 'group' && group !== undefined) groups.set(group.name, { ...group, risk: finding })
 }
@@ -187,7 +186,7 @@ function fastestGrowingTopic(broker: number, trackers: Iterable<TopicTracker>): 
   return fastest
 }
 
-/** The risk of a topic that fills a disk, unless it has a greater one. */
+/** Sets a disk finding as the risk of the topic that is filling the disk, unless that topic has a worse one. */
 function attachDiskRisk(topics: Map<string, TopicState>, name: string, finding: Finding): void {
   const topic = topics.get(name)
   if (topic === undefined) return

@@ -4,7 +4,7 @@ import { toTopicPartition, partitionChunks } from './partition-chunks.ts'
 import { queryBroker, partialResults, type RefreshContext, sentence } from './refresh-context.ts'
 import type { TopicSettings, TopicSizes, TopicTracker } from './topic-tracker.ts'
 
-/** A chunk of this size is processed in a few milliseconds. */
+/** The number of replicas per chunk, small enough to process in a few milliseconds. */
 const REPLICAS = 1_000
 const TOPICS = 50
 

@@ -7,13 +7,13 @@ import { Samples } from './samples.ts'
 const HOUR_MS = 3_600_000
 const MINUTE_MS = 60_000
 
-/** The replicas of a topic: their sizes by partition. */
+/** The disk usage of a topic. */
 export interface TopicSizes {
-  /** Of all replicas. */
+  /** The total size of all replicas. */
   readonly total: number
-  /** Of the largest replica of each partition: the others may still be copying. */
+  /** The size of each partition's largest replica, since the others may still be catching up. */
   readonly partitions: ReadonlyMap<number, number>
-  /** Only with tiered storage. */
+  /** The remote log of each partition, if the topic uses tiered storage. */
   readonly remote?: ReadonlyMap<number, RemoteLog>
 }
 
@@ -23,13 +23,13 @@ export interface TopicSettings {
   readonly isCompacted: boolean
 }
 
-/** Bytes since the start of the nodes. */
+/** Byte counters since the nodes started. */
 export interface Traffic {
   readonly written: number
   readonly read: number
 }
 
-/** The state of one topic id: a recreated topic gets a new track. */
+/** Tracks one topic by ID, so a recreated topic has a new tracker. */
 export class TopicTracker {
   metadata: TopicMetadata
   settings: TopicSettings | null = null
@@ -45,7 +45,7 @@ export class TopicTracker {
   private traffic: { readonly atMs: number; readonly counts: Traffic } | null = null
   private rates: { written: number; read: number } | null = null
   private records: { atMs: number; perSecond: number | null; written: number | null } | null = null
-  /** Only of topics that were written to. */
+  /** The history of the write rate, allocated only once the topic has been written to. */
   private written: Samples | null = null
 
   constructor(metadata: TopicMetadata) {
@@ -82,7 +82,8 @@ export class TopicTracker {
 
   recordSizes(sizes: TopicSizes, atMs: number): void {
     const before = this.sizeBefore
-    // A clock that was set back would keep this growth until it has caught up.
+    // `Math.abs` also resets the baseline if the clock was set back. Otherwise the growth would stay frozen until it
+    // caught up.
     if (before === null || Math.abs(atMs - before.atMs) > HOUR_MS) this.sizeBefore = { atMs, total: sizes.total }
     if (before !== null && atMs - before.atMs >= MINUTE_MS)
       this.growth = ((sizes.total - before.total) / (atMs - before.atMs)) * HOUR_MS
@@ -103,7 +104,7 @@ export class TopicTracker {
     this.rates = { written: rate(counts.written, before.counts.written), read: rate(counts.read, before.counts.read) }
   }
 
-  /** The next counts are those of other nodes. */
+  /** Forgets the last counters when the set of nodes changes, because the next sums are not comparable. */
   forgetCounts(): void {
     this.traffic = null
   }
@@ -117,7 +118,7 @@ export class TopicTracker {
     return this.rates?.read ?? null
   }
 
-  /** Of all replicas. Null until it is known. */
+  /** The growth of all replicas together, or null until it is known. */
   get growthPerHour(): number | null {
     return this.growth
   }
@@ -159,7 +160,9 @@ export class TopicTracker {
     }))
   }
 
-  /** A compacted log has lost most of its offsets, so its size does not indicate the size of new records. */
+  /**
+   * Returns the mean record size, or null for a compacted topic, whose offset range says little about its record count.
+   */
   private bytesPerRecord(partition: number): number | null {
     return this.settings?.isCompacted === false ? (this.recordBytes[partition] ?? null) : null
   }

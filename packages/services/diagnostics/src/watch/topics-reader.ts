@@ -4,10 +4,10 @@ import { readSettings, readSizes } from './topic-details.ts'
 import { TopicTracker } from './topic-tracker.ts'
 
 const MINUTE_MS = 60_000
-/** A chunk of this size is processed in a few milliseconds. */
+/** The number of partitions per chunk, small enough to process in a few milliseconds. */
 const PARTITIONS = 500
 
-/** Keeps what is known of all topics. */
+/** Reads and tracks all topics. */
 export class TopicsReader {
   trackers: ReadonlyMap<string, TopicTracker> = new Map()
   defaults: ReadonlyMap<string, string> = new Map()
@@ -15,7 +15,7 @@ export class TopicsReader {
   private readonly sizes = new PeriodicTask(MINUTE_MS)
   private readonly settings = new PeriodicTask(MINUTE_MS)
 
-  /** `running`: the brokers that can be asked. */
+  /** Refreshes all topics, querying only the `running` brokers. */
   async refresh(context: RefreshContext, running: readonly number[]): Promise<void> {
     await this.readTopics(context)
     const { gaps, world } = context

@@ -17,12 +17,12 @@ const MARK_MS = HOUR_MS / 12
 export interface NodeEndpoints {
   /** The response body of a node, such as that of `/metrics`. Rejects unless the status is 200. */
   get(node: number, path: string): Promise<string>
-  /** Whether any node has an endpoint. Those of Apache Kafka have none. Default: true. */
+  /** Whether any node has an HTTP endpoint. Apache Kafka brokers have none. Default: true. */
   haveAny?(): Promise<boolean>
 }
 
 export interface Trackers {
-  /** The ids of the brokers that can be asked. */
+  /** The IDs of the running brokers. */
   readonly running: readonly number[]
   readonly brokers: ReadonlyMap<number, BrokerTracker>
   readonly topics: ReadonlyMap<string, TopicTracker>
@@ -32,19 +32,19 @@ export interface Trackers {
 const NO_TRAFFIC = 'The Kafka protocol does not report it. Millrace nodes do, at their HTTP endpoint (http.listener).'
 const ESTIMATED = 'They are estimated from the number of records and the sizes of the logs, without compacted topics.'
 
-/** Reads what the nodes count: bytes that clients write and read, and members that time out. */
+/** Reads the nodes' metrics: bytes produced and consumed, and group member timeouts. */
 export class TrafficReader {
   /** Node certificates that expire soon. */
   ending: readonly Finding[] = []
   /** The clients that keep asking for topics that do not exist. */
   waiting = new WaitingClients()
-  /** Whether a broker that runs has not been read twice in a row. */
+  /** Whether a running broker still lacks the two consecutive readings that a rate needs. */
   isMissingRates = false
   private readonly nodes: NodeEndpoints | null
   private readonly periodicTask = new PeriodicTask(0)
-  /** The nodes whose counts are added up. */
+  /** The comma-separated IDs of the nodes whose counters are summed. */
   private counted = ''
-  /** What the nodes had counted at some times of the last hour, the oldest first. */
+  /** Samples of the member timeout counters from the last hour, oldest first. */
   private timeoutsBefore: readonly { readonly atMs: number; readonly counts: ReadonlyMap<string, Timeouts> }[] = []
 
   constructor(nodes: NodeEndpoints | null) {
@@ -103,7 +103,7 @@ export class TrafficReader {
     this.waiting = waiting
     const why = 'The nodes run a version that reports traffic only per broker.'
     gaps.set('Bytes written to and read from each topic', reportsTopics ? null : why)
-    // The sums of fewer nodes would look like less traffic, and those of more nodes like a burst.
+    // Skip incomplete readings. A missing node would look like a drop in traffic, and its return like a burst.
     if (!isComplete) return
     this.resetIfNodesChanged(trackers)
     if (reportsTopics)
@@ -149,7 +149,10 @@ function brokerTraffic(text: string): Traffic {
   return { written: written?.value ?? 0, read: read?.value ?? 0 }
 }
 
-/** Returns whether the node reports traffic per topic. A node without any traffic is indistinguishable from an older version, and the result is the same. */
+/**
+ * Adds a node's per-topic traffic to `topics`, and returns whether it reports any. An idle node looks like an older
+ * version without these metrics, which makes no difference.
+ */
 function addTopics(topics: Map<string, { written: number; read: number }>, text: string): boolean {
   const add = (way: 'written' | 'read', name: string): void => {
     for (const { labels, value } of parseSamples(text, name)) {

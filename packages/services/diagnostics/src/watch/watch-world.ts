@@ -6,7 +6,7 @@ export interface WatchWorld {
   now(): number
   /** Epoch milliseconds. */
   wallMs(): number
-  /** Runs once after this time. Returns how to cancel it. Does not keep the process running. */
+  /** Calls `run` once after `ms`, and returns a function that cancels it. The timer does not keep the process alive. */
   after(ms: number, run: () => void): () => void
 }
 

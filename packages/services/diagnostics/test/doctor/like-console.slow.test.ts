@@ -15,11 +15,14 @@ import { nodeEndpoints } from '../node-endpoints.ts'
 const lines = (found: readonly (CheckResult | Finding)[]): readonly string[] =>
   found.flatMap(({ severity, message, fix }) => (severity === 'ok' ? [] : `${severity}: ${message} ${fix}`)).toSorted()
 
-/** The disk of the machine that runs the test may be nearly full, and its free space changes. */
+/** Removes the output about free disk space, which depends on the machine that runs the test. */
 const steady = (all: readonly string[]): readonly string[] =>
   all.filter((line) => !/space left|will be full/.test(line)).map((line) => line.replace(/has .* left/, ''))
 
-/** What the doctor reports, once the console reports the same `count` findings. `metrics` is what broker 1 answers at `/metrics`. */
+/**
+ * Returns the doctor's findings once the console reports the same `count` findings. `metrics` is broker 1's response at
+ * `/metrics`.
+ */
 async function agreedOn({ client }: TestCluster, count: number, metrics = ''): Promise<readonly string[]> {
   const { admin } = client
   const watch = new ClusterWatch({ client, nodes: { get: async () => metrics }, world: FAST })

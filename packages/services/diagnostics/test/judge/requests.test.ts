@@ -34,7 +34,9 @@ const texts = (change: Partial<BrokerActivity>): readonly string[] =>
 const FAULTS = { 'slow-disk': 'diskMs', 'slow-follower': 'networkMs', 'event-loop-busy': 'turnMs' } as const
 type Machine = Record<(typeof FAULTS)[keyof typeof FAULTS] | 'id' | 'writes', number>
 
-/** Models the writes of one leader, each with two followers. Its first write may meet a pause of seconds. */
+/**
+ * Simulates one leader's writes, each replicated to two followers. The first write may hit a pause of several seconds.
+ */
 function measure(draw: Draw, leader: Machine, machines: readonly Machine[]): BrokerActivity {
   const others = machines.filter((machine) => machine !== leader)
   const vary = (ms: number): number => (ms * draw.between(80, 150)) / 100
@@ -91,7 +93,7 @@ it(`names the one faulty broker of a random cluster with its cause, and none of 
     faulty[field] = 90 + draw.rate(0, 2_000)
     faulty.writes = draw.pick([0, 3, 60])
     expect(diagnose(machines), `round ${round}`).toEqual([`${kind} ${faulty.id}`])
-    // An older node reports nothing, but its leaders still name it.
+    // An older node reports no activity, but the leaders that it follows still identify it as slow.
     expect(diagnose(machines.filter((machine) => machine !== faulty)), `round ${round}`).toEqual([
       `slow-follower ${faulty.id}`,
     ])

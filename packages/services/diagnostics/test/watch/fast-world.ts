@@ -2,7 +2,7 @@ import type { WatchWorld } from '../../src/index.ts'
 
 const TIMES = 600
 
-/** A minute lasts a tenth of a second, so that a watch does soon what it does seldom. */
+/** A world in which a minute passes in 100 ms, so that a watch's infrequent tasks run quickly. */
 export const FAST: WatchWorld = {
   now: () => performance.now() * TIMES,
   wallMs: () => Date.now(),

@@ -11,7 +11,7 @@ const STEPS = 25
 const TOPICS = ['a', 'b', 'c']
 const GROUPS = ['g', 'h']
 
-/** Changes a cluster at random. What is refused, such as a topic that exists already, changes nothing. */
+/** Makes a random change to a cluster. Rejected changes, such as creating an existing topic, are ignored. */
 async function change({ client, send }: TestCluster, draw: Draw): Promise<void> {
   const { admin } = client
   const [topic, group] = [draw.pick(TOPICS), draw.pick(GROUPS)]

@@ -6,7 +6,7 @@ it('a watch knows the rates of brokers within ten seconds, also if its first rea
   await using cluster = await createTestCluster({ nodes: 1 })
   let nowMs = 0
   const ready = Promise.withResolvers<number>()
-  // Only pauses and readings take time.
+  // A virtual clock that advances only during pauses and readings.
   const world: WatchWorld = {
     now: () => nowMs,
     wallMs: () => nowMs,

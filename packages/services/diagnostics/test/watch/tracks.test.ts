@@ -82,7 +82,7 @@ describe('a group', () => {
     group.recordOffsets([committed(1, 0)], topics, 32 * MINUTE)
     group.updateTimeLag(topics, 32 * MINUTE)
     expect(group.state(null)).toMatchObject({ unread: null, behindMs: null, topics: ['t'] })
-    // The topic has no such partition.
+    // An offset for a partition that does not exist is ignored.
     group.recordOffsets([committed(2, 0)], topics, 33 * MINUTE)
     expect(group.state(null).unread).toBe(0)
   })

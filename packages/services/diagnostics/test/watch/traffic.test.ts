@@ -7,7 +7,7 @@ import { TopicTracker } from '../../src/watch/topic-tracker.ts'
 import { TrafficReader } from '../../src/watch/traffic-reader.ts'
 import { timeSlicer } from '../../src/watch/watch-world.ts'
 
-/** Nodes that have counted this since their start. */
+/** Each fake node's counters since it started. */
 const counted = new Map([
   [1, { bytes: 0, timeouts: 0 }],
   [2, { bytes: 5_000_000, timeouts: 70 }],

@@ -74,7 +74,7 @@ describe('a watch', () => {
     const watch = watching(cluster)
     await expect.poll(() => watch.snapshot?.groups.get('g')?.unread).toBe(2)
     const behindMs = watch.snapshot?.groups.get('g')?.behindMs ?? 0
-    // Between two of the times for which the brokers are asked.
+    // The estimate must lie between two of the ages that the watch looks up.
     expect(behindMs / HOUR_MS).toBeGreaterThanOrEqual(24)
     expect(behindMs / HOUR_MS).toBeLessThan(72)
   })

@@ -1,16 +1,19 @@
 import type { ClientWorld } from '@millrace/client/internal'
 
-/** Roughly the most copied data that a client request waits behind. */
+/** The bytes copied per round, which is roughly the most that a client request has to queue behind. */
 const ROUND_BYTES = 1024 * 1024
-/** Copies pause for this multiple of a round's duration. Several nodes copy to the same followers, and most requests must still avoid all of them. */
+/**
+ * Mirroring pauses for this multiple of a round's duration. The pause is long because several nodes write to the same
+ * followers, and most client requests should miss all their rounds.
+ */
 const BACKOFF_FACTOR = 5
 const POLL_MS = 2
-/** A partition whose followers are down must not stop the others. */
+/** Limits the wait for replication, so that a partition whose followers are down does not block the others. */
 const MAX_ROUND_MS = 200
 
 /**
- * Throttles copies in favor of clients. While the node has clients, copies write their backlog in rounds: after each, they wait for the followers to
- * replicate it and then pause. Their rate thus adapts to the current capacity of disks, network and CPUs.
+ * Throttles mirroring in favor of clients. While the node has clients, the backlog is written in rounds, each followed
+ * by a wait for replication and a pause. The rate thus adapts to the spare capacity of disks, network and CPUs.
  */
 export class BacklogThrottle {
   private readonly clock: ClientWorld
@@ -23,12 +26,15 @@ export class BacklogThrottle {
     this.isNeeded = isNeeded
   }
 
-  /** Null if a copy may continue with its backlog now. Otherwise it asks again after this pause, which all copies share. */
+  /**
+   * Returns null if a partition may copy its backlog now. Otherwise returns a shared pause, after which the caller must
+   * check again.
+   */
   wait(): Promise<void> | null {
     return this.pause
   }
 
-  /** A copy has written a part of its backlog, from `beganMs` on. */
+  /** Records a write of backlog data that began at `beganMs`. */
   wrote(bytes: number, beganMs: number, isReplicated: () => boolean): void {
     this.bytes = this.isNeeded() ? this.bytes + bytes : 0
     if (this.bytes < ROUND_BYTES) return
@@ -48,23 +54,26 @@ export class BacklogThrottle {
   }
 }
 
-/** Records that reach the source during a copy outage of this length count as backlog. */
+/** If copying fails for this long, the records that reach the source meanwhile count as backlog. */
 const OUTAGE_MS = 5_000
 
 /** Separates a copy's backlog from new records at the source. Only the backlog is throttled: otherwise the copy of a busy topic would never catch up. */
 export class Backlog {
-  /** Whether the copy works on its backlog at the moment. */
+  /** Whether the partition is currently copying its backlog. */
   isAtWork = false
   /** The number of offsets that may be copied unthrottled. */
   private news = 0
   private last: { readonly sourceEnd: number; readonly atMs: number } | null = null
 
-  /** The copy has failed. Elapsed time alone does not indicate an outage: among many throttled partitions, a turn can take as long. */
+  /**
+   * Called when copying fails. Only failures count as an outage, because with many throttled partitions an ordinary
+   * wait can last just as long.
+   */
   failed(atMs: number): void {
     if (this.last !== null && atMs - this.last.atMs >= OUTAGE_MS) this.last = null
   }
 
-  /** The source has responded, and the copy is about to go from one end to another. */
+  /** Called when the source has responded, before the offsets from `from` to `to` are copied. */
   advance({ from, to, sourceEnd }: { from: number; to: number; sourceEnd: number }, atMs: number): void {
     const { last } = this
     this.last = { sourceEnd, atMs }

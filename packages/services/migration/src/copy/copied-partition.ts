@@ -2,31 +2,29 @@ import type { ErrorCode } from '@millrace/base'
 import type { TopicPartition } from '@millrace/client'
 import type { MirrorSource } from '@millrace/settings'
 
-/** A transaction without a marker in a copy. */
+/** A transaction in a mirror partition that has no marker yet. */
 export interface OpenTransaction {
   readonly producerId: number
   readonly producerEpoch: number
-  /** The offset of its first record. */
+  /** The offset of the transaction's first record. */
   readonly txnStartOffset: number
-  /** Of its last batch. */
+  /** The timestamp of the transaction's last batch. */
   readonly lastTimestamp: number
-  /** The last batches of its producer, as far as they are known. */
+  /** The producer's most recent batches, if known. */
   readonly batches?: readonly { readonly lastOffset: number }[]
 }
 
-/** A partition of this cluster that copies another one, on the broker that leads it. */
+/** A partition of a mirror topic, on the broker that leads it. */
 export interface CopiedPartition extends TopicPartition {
   readonly source: MirrorSource
   readonly logStart: number
-  /** The log end offset. */
   readonly endOffset: number
-  /** The high watermark. */
   readonly highWatermark: number
-  /** Compaction removes records of the source, also its last ones. */
+  /** Whether the source is compacted, in which case even its last records can disappear. */
   readonly isCompacted: boolean
   /** For how long compaction keeps tombstones. */
   readonly deleteRetentionMs: number
-  /** The wall time at which the log last got batches, also from another leader or before a restart. */
+  /** The wall-clock time of the last append, even if it was under another leader or before a restart. */
   readonly writtenMs: number
   /** The batch with this offset; null if it cannot be read. */
   batchAt(offset: number): Promise<Uint8Array | null>
@@ -37,17 +35,23 @@ export interface CopiedPartition extends TopicPartition {
   deleteBefore(offset: number): void
 }
 
-/** What a node reports about a copy. */
+/** The status that a node reports for a mirror partition. */
 export interface CopyStatus extends TopicPartition {
   readonly source: string
   readonly state: 'copying' | 'in step' | 'stopped'
-  /** The end of the copy, and of the source when it last responded; null before. */
+  /** The end offset of the mirror. `sourceEnd` is the source's at its last response, or null before the first. */
   readonly endOffset: number
   readonly sourceEnd: number | null
-  /** Time since the copy last caught up, capped at how long this node has led it. Records that the source received since may be missing. */
+  /**
+   * The time since the mirror was last caught up, capped at how long this node has led it. Records written to the
+   * source since then may be missing.
+   */
   readonly behindMs: number
-  /** Why it stopped, or what fails at the moment; null if nothing does. */
+  /** The reason why copying has stopped or is currently failing, or null. */
   readonly problem: string | null
-  /** What the source removed before this leader could copy it; null if nothing. The copy continues. */
+  /**
+   * A warning about records that the source removed before this leader could copy them, or null. Copying continues
+   * regardless.
+   */
   readonly warning: string | null
 }

@@ -10,15 +10,17 @@ interface Range {
   readonly to: number
 }
 
-/** What the source has from an offset on; null if nothing. */
+/** Fetches the source's batches from an offset, or returns null if there are none. */
 type Read = (offset: number) => Promise<Pick<StoredBatches, 'bytes'> | null>
 
-/** The search begins near the end, because compaction has usually left something there. */
+/** The search starts this many offsets before the end, where compaction has usually left some records. */
 const FIRST_STEP = 64
 
 /**
- * Compares a copy with the last records that its source has left in a range. A source that has lost records differs from there on, so if any record that is left
- * shows the loss, the last one does. Returns their offset if they differ, and otherwise null.
+ * Compares the mirror with the last records that the source still has in a range. Returns their offset if they differ,
+ * or null.
+ *
+ * Checking the last records is enough, because a source that has lost records differs from that point on.
  */
 export async function differingOffset(
   local: Pick<CopiedPartition, 'batchAt'>,
@@ -44,7 +46,7 @@ async function lastRecords({ from, to }: Range, read: Read): Promise<Uint8Array 
   return last
 }
 
-/** The last batch with records of the first response that has any in the range. */
+/** Fetches until a response has records in the range, and returns that response's last non-empty batch. */
 async function someRecords({ from, to }: Range, read: Read): Promise<Uint8Array | null> {
   for (let offset = from; offset < to;) {
     const response = await read(offset)

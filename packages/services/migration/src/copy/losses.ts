@@ -3,14 +3,23 @@ import { baseOffset, nextOffset, recordCount } from '@millrace/records'
 const TOMBSTONES =
   'the copy was behind for longer than delete.retention.ms while the source was compacted, so it may still have keys that were deleted there: run "millrace migrate verify"'
 
-/** What the source removed before a copy could read it. The copy continues, because nothing brings it back, but its readers should know. */
+/**
+ * Warns about records that the source removed before they could be copied. Copying continues, because they cannot be
+ * recovered.
+ */
 export class Losses {
   private readonly warn: (warning: string) => void
-  /** Records deleted before the copy began are not a loss. Null until the source has reported its log start offset. */
+  /**
+   * The offset from which deleted records count as lost. Earlier ones were gone before mirroring began. Null until the
+   * source has reported its log start offset.
+   */
   private countsFrom: number | null
   private deleted: { readonly from: number; readonly to: number; readonly count: number } | null = null
   private mayLackTombstones = false
-  /** Where a transaction begins that has ended at the source, but that the copy has no offset left to end. Null if there is none. */
+  /**
+   * The first offset of a transaction that has ended at the source, but for whose marker the mirror has no free offset.
+   * Null if there is none.
+   */
   withoutMarker: number | null = null
 
   constructor(endOffset: number, warn: (warning: string) => void) {
@@ -29,7 +38,7 @@ export class Losses {
     this.countsFrom ??= offset
   }
 
-  /** The copy has passed the offsets from `first` to the one before `to`, which are below the start of the source. */
+  /** Notes that the mirror skipped the offsets [first, to), because the source had already deleted them. */
   recordDeleted(first: number, to: number): void {
     const from = Math.max(first, this.countsFrom ?? to)
     if (from >= to) return
@@ -38,7 +47,10 @@ export class Losses {
     this.warn(deletedText({ from, to, count }))
   }
 
-  /** These batches came so late that compaction may have removed tombstones from them, whose keys were copied before. */
+  /**
+   * Checks batches that were copied so late that compaction may have removed their tombstones, which would leave
+   * deleted keys in the mirror.
+   */
   recordLateBatches(batches: readonly Uint8Array[]): void {
     const isCompacted = (batch: Uint8Array): boolean =>
       recordCount(batch, 0) < nextOffset(batch, 0) - baseOffset(batch, 0)

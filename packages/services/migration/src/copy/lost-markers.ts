@@ -20,22 +20,25 @@ type Log = Pick<CopiedPartition, 'logStart' | 'endOffset' | 'batchAt' | 'openTra
 interface Source {
   readonly logStart: number
   hasRecords(transaction: OpenTransaction): Promise<boolean>
-  /** It is too early for compaction to have removed the marker. */
+  /** Whether the transaction is too recent for compaction to have removed its marker. */
   keepsMarker(transaction: OpenTransaction): boolean
 }
 
 /**
- * Aborts the open transactions of a copy whose markers may have been in the gaps of the next batches. Otherwise `read_committed` consumers would stall, or
- * the producer's next marker would decide their outcome.
+ * Aborts a mirror's open transactions whose markers the source may have removed. Otherwise `read_committed` consumers
+ * would stall, or the producer's next marker would decide the outcome.
  *
- * A source removes a marker only after all records of its transaction: they were aborted, replaced or deleted. So if `hasRecords` finds none there, an abort
- * shows consumers what the source shows. That is also true if the transaction continues after the gap: its later records get their own marker.
+ * A source removes a marker only after all records of its transaction are gone. So if `hasRecords` finds none, an abort
+ * shows consumers the same as the source does. This holds even if the transaction continues after the gap, because its
+ * later records have their own marker.
  */
 export class LostMarkers {
   private readonly local: Log
-  /** Below this offset another leader, or an earlier release, may have passed the offset of a marker. */
+  /**
+   * The log end when this leader took over. Below it, an earlier leader or release may have skipped a removed marker.
+   */
   private readonly inheritedEnd: number
-  /** The first offsets of the transactions for which the gaps were too short so far. */
+  /** The first offsets of the transactions that are still waiting for a gap with room for their abort marker. */
   private waiting: readonly number[] = []
 
   constructor(local: Log) {
@@ -43,7 +46,10 @@ export class LostMarkers {
     this.inheritedEnd = local.endOffset
   }
 
-  /** Throws `CopyStopped` if a producer writes again before its transaction is aborted. */
+  /**
+   * Returns the batches with abort markers inserted into their gaps. Throws `CopyStopped` if a producer writes again
+   * before its transaction can be aborted.
+   */
   async restore(batches: readonly Uint8Array[], source: Source): Promise<readonly Uint8Array[]> {
     const open = this.local.openTransactions()
     if (open.length === 0) return batches
@@ -62,19 +68,20 @@ export class LostMarkers {
       lost.push({ transaction, before, isCommit: marker === 'commit' })
     }
     const { whole, unended } = withAborts(batches, lost)
-    // Records that the source has deleted are deleted here, too, so no marker decides about them. And a transaction whose own marker is still to come needs no abort.
+    // No abort is needed if the source has deleted the transaction's records, since they are deleted here too, or if
+    // its real marker is still to come.
     const kept = unended.filter(
       ({ transaction }) => lastOffsetOf(transaction) >= source.logStart && !source.keepsMarker(transaction),
     )
     const overtaken = kept.find(({ before }) => before < batches.length)
     if (overtaken !== undefined) throw new CopyStopped(noGapText(overtaken.transaction))
     const earlier = open.map(({ txnStartOffset }) => txnStartOffset).filter((first) => this.waiting.includes(first))
-    // The earlier ones stay while they are open, because writing these batches may fail.
+    // Keep earlier transactions listed while they are open, because writing these batches may fail.
     this.waiting = [...new Set([...earlier, ...kept.map(({ transaction }) => transaction.txnStartOffset)])]
     return whole
   }
 
-  /** Whether the inherited log has offsets after the last batch of a transaction that the source had removed. */
+  /** Whether the inherited log has a gap after the transaction's last batch, where its marker may have been. */
   private async mayBePassed(transaction: OpenTransaction): Promise<boolean> {
     for (let offset = Math.max(lastOffsetOf(transaction) + 1, this.local.logStart); offset < this.inheritedEnd;) {
       const batch = await this.local.batchAt(offset)
@@ -98,11 +105,17 @@ interface Lost {
   readonly transaction: OpenTransaction
   /** The index of the producer's next batch. */
   readonly before: number
-  /** That batch is a commit marker. It commits nothing that the source still has, so the abort can take its place. */
+  /**
+   * Whether the producer's next batch is a commit marker. It commits nothing that the source still has, so the abort
+   * marker can replace it.
+   */
   readonly isCommit: boolean
 }
 
-/** A gap may be too short for all. Those that fit nowhere else come first, and of them the one that cannot wait for the next gap. */
+/**
+ * Places abort markers in the gaps. If a gap is too short for all, priority goes to transactions with no commit marker
+ * to replace, and then to the one whose producer writes again first.
+ */
 function withAborts(
   batches: readonly Uint8Array[],
   lost: readonly Lost[],
@@ -126,7 +139,10 @@ function withAborts(
   return { whole, unended: [...overtaken, ...left] }
 }
 
-/** It has the time of its records, so that searches by time find the same as at the source. */
+/**
+ * Builds an abort marker with the timestamp of its transaction's records, so that timestamp lookups give the same
+ * result as at the source.
+ */
 function buildAbortMarker(
   { producerId: id, producerEpoch, lastTimestamp }: OpenTransaction,
   offset: number,
@@ -135,7 +151,10 @@ function buildAbortMarker(
   return encodeMarker({ type: 'abort', offset, leaderEpoch: 0, timestamp: lastTimestamp, ...producer })
 }
 
-/** Whether a batch of a copy stands for offsets that the source had removed. Another replica there may still have records at them. */
+/**
+ * Whether a mirrored batch only fills offsets that the source had removed. Another source replica may still have
+ * records at those offsets.
+ */
 export function isFiller(batch: Uint8Array): boolean {
   if (recordCount(batch, 0) === 0) return true
   if (!isControl(batch, 0)) return false

@@ -3,21 +3,27 @@ import type { CopiedPartition, OpenTransaction } from './copied-partition.ts'
 
 type Log = Pick<CopiedPartition, 'deleteRetentionMs' | 'writtenMs' | 'openTransactions'>
 
-/** Which leader of the source has responded, and when it was asked. */
+/** The source leader that responded to a fetch, and the time of the request. */
 interface FetchInfo {
   readonly leaderEpoch: number
   readonly askedMs: number
 }
 
 /**
- * Determines which markers compaction cannot have removed yet: a replica of Apache Kafka keeps one for `delete.retention.ms` after it has removed the last record of
- * its transaction. Millrace may remove a commit marker sooner, but neither an abort marker nor the last marker of a producer, so that does no harm.
+ * Determines which transaction markers are too recent to have been compacted away. Apache Kafka keeps a marker for
+ * `delete.retention.ms` after removing the last record of its transaction.
+ *
+ * Millrace may remove commit markers sooner. That is harmless, because it does not do so for abort markers or a
+ * producer's last marker.
  */
 export class MarkerAges {
   private readonly local: Log
   private readonly clock: ClientWorld
   private last: FetchInfo | null = null
-  /** Where each open transaction was first read, by its first offset; null if another leader has copied it. */
+  /**
+   * The fetch that first returned each open transaction, keyed by its first offset. Null if an earlier leader copied
+   * it.
+   */
   private readings = new Map<number, FetchInfo | null>()
 
   constructor(local: Log, clock: ClientWorld) {
@@ -25,7 +31,10 @@ export class MarkerAges {
     this.clock = clock
   }
 
-  /** Call for each response, before its batches are written. A new transaction therefore came with the previous response. */
+  /**
+   * Must be called for each response before its batches are written, so that any new open transaction is known to come
+   * from the previous response.
+   */
   onResponse(reading: FetchInfo): void {
     const { readings, last } = this
     const open = this.local.openTransactions().map(({ txnStartOffset }) => txnStartOffset)
@@ -33,10 +42,10 @@ export class MarkerAges {
     this.last = reading
   }
 
-  /** Whether the replica that responded last must still have the marker, once it is written. */
+  /** Whether the source replica that responded last cannot have removed this transaction's marker yet. */
   isKept({ txnStartOffset, lastTimestamp }: OpenTransaction): boolean {
     const { deleteRetentionMs, writtenMs } = this.local
-    // A record that was copied before its own time does not show its age.
+    // Trust the record's timestamp as its age only if it was not in the future when the record was copied.
     if (lastTimestamp <= writtenMs && this.clock.wallMs() - lastTimestamp < deleteRetentionMs) return true
     const reading = this.readings.get(txnStartOffset) ?? null
     if (reading === null || reading.leaderEpoch !== this.last?.leaderEpoch) return false

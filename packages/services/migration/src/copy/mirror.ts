@@ -12,9 +12,12 @@ export interface MirrorDeps {
   readonly source: Client
   readonly clock: ClientWorld
   readonly log: Logger
-  /** The partitions that this node leads and that copy others. The same object stands for the same leadership. */
+  /**
+   * Returns the mirror partitions that this node leads. Each keeps its object identity for as long as that leadership
+   * lasts.
+   */
   readonly partitions: () => Iterable<CopiedPartition>
-  /** How much all copies together may read now; may be infinite. */
+  /** Returns the current read limit for all mirror partitions together, which may be infinite. */
   readonly bytesPerSecond: () => number
   /** Whether the copies must yield to clients of this cluster now. */
   readonly isThrottled: () => boolean
@@ -66,7 +69,7 @@ export class Mirror {
     for (const partition of led) if (!this.copies.has(partition)) this.begin(partition)
   }
 
-  /** Each partition retries by itself, so a topic is logged once a minute. */
+  /** Logs an access denial at most once a minute per topic, since each partition retries independently. */
   private logDenial(topic: string, problem: string): void {
     const nowMs = this.deps.clock.now()
     for (const [name, loggedMs] of this.denials) if (nowMs - loggedMs >= DENIAL_LOG_MS) this.denials.delete(name)
@@ -86,7 +89,8 @@ export class Mirror {
     void copy.run().then(() => {
       const { state, endOffset, problem } = copy.status
       if (state !== 'stopped' || !this.copies.has(local)) return
-      // After the promotion, records of clients make the copy longer than its source.
+      // Check for a promotion before logging an error. Clients write to a promoted topic, so it is expected to outgrow
+      // its source.
       this.poll()
       if (this.copies.has(local))
         log.error({ topic, partition, endOffset, problem }, `the copy of ${topic}-${partition} has stopped: ${problem}`)

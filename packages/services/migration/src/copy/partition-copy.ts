@@ -36,11 +36,14 @@ export interface CopyDeps {
 
 const PAUSE = { first: 100, max: 5_000 }
 const BUSY_MS = 20
-/** A source that has no new records responds twice a second. */
+/** The time after which the source counts as unresponsive. Even without new records, it responds twice a second. */
 const SILENT_MS = 5_000
 /** The maximum of unreplicated data before copying waits for the followers. */
 const MAX_UNCOMMITTED_BYTES = 32 * 1024 * 1024
-/** After this many responses without batches below the high watermark there are none: compaction has removed them. */
+/**
+ * After this many empty responses below the high watermark, the remaining batches are assumed to have been compacted
+ * away.
+ */
 const MAX_EMPTY_RESPONSES = 3
 const FEW_REPLICAS = 'too few replicas here have the copied records: check for brokers that are down'
 const UNKNOWN_TOPIC =
@@ -58,18 +61,18 @@ export class PartitionCopy {
   private isStopped = false
   private problem: string | null = null
   private failures = 0
-  /** The source has shown that it has what was copied. */
+  /** Whether the source has been verified to still have the last copied records. */
   private isValidated = false
-  /** The leader epoch that the next batch of the source may have without another proof; null for any. */
+  /** The source leader epoch whose batches can be copied without validating again, or null for any epoch. */
   private sourceEpoch: number | null = null
-  /** The leader epoch of the batch that waits for the proof. */
+  /** The leader epoch of the batch that is waiting for validation. */
   private nextEpoch: number | null = null
   /** The last batch of the source that this leader has copied. */
   private lastTaken: CopiedEnd = { endOffset: 0, sourceEpoch: null }
   private sourceStart = 0
   private sourceEnd: number | null = null
   private caughtUpMs: number
-  /** The same as far as the log can tell, so also before this node led it. */
+  /** Like `caughtUpMs`, but also inferred from the log, so it covers the time before this node became leader. */
   private knownCaughtUpMs: number
   private uncommitted = { bytes: 0, end: 0 }
   private emptyResponses = { count: 0, highWatermark: -1 }
@@ -114,7 +117,7 @@ export class PartitionCopy {
           this.isStopped = true
           return
         }
-        // The source may have been replaced meanwhile.
+        // Validate again after an error, because the source may have been replaced in the meantime.
         this.isValidated = false
         this.backlog.failed(this.deps.clock.now())
         await this.pause(jitteredBackoff(PAUSE, this.failures++, () => this.deps.clock.random()))
@@ -125,17 +128,19 @@ export class PartitionCopy {
   private async step(): Promise<void> {
     const { local, deps } = this
     const requestedMs = deps.clock.now()
-    // What follows in the response that proves the copy belongs to it, whatever happens at the source later.
+    // Reuse the validation response. Its remaining batches are known to continue the mirror, whatever happens at the
+    // source later.
     const validation = this.isValidated ? null : await this.validateEnd()
-    // The source may have deleted what comes next. Then its first batch shows how large the hole is.
+    // Skip offsets that the source has deleted. Its first batch then shows how large the gap is.
     const from = validation === null ? Math.max(local.endOffset, this.sourceStart) : local.endOffset
     const response = validation ?? (await this.read(from))
     const respondedMs = deps.clock.now()
-    // Others have their turn between the responses for two partitions.
+    // Yield to the event loop between the responses for different partitions.
     await new Promise<void>((resolve) => void deps.clock.afterReading(resolve))
     if (response === null || this.isOver) return
     const { endOffset } = local
-    // Another leader of the source may still have what the last one had deleted.
+    // Validate again if a new source leader still has offsets that were skipped because the previous leader had deleted
+    // them.
     if (from > endOffset && response.logStart < from) return void (this.isValidated = false)
     const { batches, sourceEpoch, nextEpoch } = takeBatches(response.bytes, {
       endOffset,
@@ -150,7 +155,8 @@ export class PartitionCopy {
     await this.write(whole)
     if (batches.length > 0) this.lastTaken = { endOffset: to, sourceEpoch }
     this.losses.recordDeleted(endOffset, Math.min(response.logStart, local.endOffset))
-    // A large batch may leave no room for the next one in the validation response. That one is known by its epoch.
+    // A large batch can fill the whole validation response. In that case, accept the epoch of the batch that was
+    // waiting for validation.
     this.sourceEpoch = (batches.length === 0 ? this.nextEpoch : null) ?? sourceEpoch
     this.nextEpoch = nextEpoch
     if (nextEpoch !== null || response.highWatermark < endOffset) this.isValidated = false
@@ -170,10 +176,10 @@ export class PartitionCopy {
     })
   }
 
-  /** Null if the source has no such offset. */
+  /** Fetches from the source, or returns null if the offset is out of range. */
   private async read(offset: number): Promise<StoredBatches | null> {
     const { reader, limit } = this.deps
-    // A response would only sit in memory while the copy is throttled.
+    // Wait before fetching, or the response would sit in memory while copying is throttled.
     const wait = (): Promise<void> | null => limit.wait() ?? this.backlogPause
     for (let pause = wait(); pause !== null && !this.isOver; pause = wait()) await pause
     if (this.isOver) return null
@@ -189,7 +195,7 @@ export class PartitionCopy {
   /** Compares the last batch with the source, which may have lost it in an election, or may be another cluster. */
   private async validateEnd(): Promise<StoredBatches | null> {
     const { local } = this
-    // What a new leader has above its high watermark may still be replaced.
+    // Wait for replication first, because a new leader's records above the high watermark may still be replaced.
     await this.awaitReplication(local.endOffset)
     const copied = await this.lateRecords()
     const response = copied === null ? null : await this.batchesFrom(lastOffset(copied, 0))
@@ -198,7 +204,7 @@ export class PartitionCopy {
         throw otherRecordsAt(local.endOffset - 1)
       if (response.highWatermark < local.endOffset) await this.checkRange()
     }
-    // A batch that compaction has removed proves nothing.
+    // If compaction has removed this batch at the source, it cannot validate the mirror, so compare earlier records.
     if (
       copied !== null &&
       local.isCompacted &&
@@ -213,7 +219,10 @@ export class PartitionCopy {
     return response
   }
 
-  /** The last batch of the copy, or an earlier one if that only fills a hole. Null if there are no records. */
+  /**
+   * Returns the mirror's last batch, or an earlier one if the last only fills a gap. Returns null if there are no
+   * records.
+   */
   private async lateRecords(): Promise<Uint8Array | null> {
     const { local } = this
     for (let back = 1, offset = local.endOffset; offset > local.logStart && !this.isOver; back *= 2) {
@@ -224,7 +233,10 @@ export class PartitionCopy {
     return null
   }
 
-  /** What the source has from a copied offset on; null if it has deleted that, or has no batch from there on. */
+  /**
+   * Fetches the source's batches from an offset that was already copied. Returns null if it has been deleted, or no
+   * batch follows.
+   */
   private async batchesFrom(offset: number): Promise<StoredBatches | null> {
     while (!this.isOver) {
       const response = await this.read(offset)
@@ -239,7 +251,7 @@ export class PartitionCopy {
     return null
   }
 
-  /** Whether the replica that responded still has any of the records that the copy has of a transaction. */
+  /** Whether the source replica that responded still has any of the transaction's copied records. */
   private async hasRecordsOf(transaction: OpenTransaction, { leaderEpoch }: StoredBatches): Promise<boolean> {
     const { endOffset } = this.local
     const isOfIt = (batch: Uint8Array): boolean =>
@@ -249,7 +261,8 @@ export class PartitionCopy {
       !isControl(batch, 0)
     for (let offset = transaction.txnStartOffset; offset < endOffset;) {
       const response = await this.batchesFrom(offset)
-      // Another replica may have records and their marker where the first one has a gap.
+      // Responses from different leaders cannot be combined: one replica may have the records and their marker where
+      // another has a gap.
       if (response !== null && response.leaderEpoch !== leaderEpoch) throw new Error('the source leader changed')
       const batches = response === null ? [] : wholeBatches(response.bytes)
       if (batches.some(isOfIt)) return true
@@ -269,7 +282,7 @@ export class PartitionCopy {
     if (batches.length === 0) return
     this.emptyResponses.count = 0
     const bytes = batches.reduce((sum, { length }) => sum + length, 0)
-    // A log usually waits for one sync, which takes a few milliseconds.
+    // Start with a short backoff, because a busy log usually waits for just one fsync.
     for (let busyMs = 2; !this.isOver; busyMs = Math.min(2 * busyMs, BUSY_MS)) {
       const pause = this.backlogPause ?? this.append(batches, bytes, busyMs)
       if (pause === null) break
@@ -281,7 +294,7 @@ export class PartitionCopy {
     this.uncommitted = { bytes: 0, end: local.endOffset }
   }
 
-  /** Null if the batches are written; a pause if the disk does not keep up. */
+  /** Appends the batches and returns null, or returns a pause to wait for if the disk cannot keep up. */
   private append(batches: readonly Uint8Array[], bytes: number, busyMs: number): Promise<void> | null {
     const { local, deps } = this
     const beganMs = deps.clock.now()
@@ -304,19 +317,23 @@ export class PartitionCopy {
     }
   }
 
-  /** The source may have deleted or compacted its last batches, and the copy must not stay behind for ever. Returns the gaps for them. */
+  /**
+   * Returns gap batches for the source's last offsets if they were deleted or compacted away. Otherwise the mirror
+   * would lag forever.
+   */
   private async holeAtEnd(response: StoredBatches): Promise<readonly Uint8Array[]> {
     const { endOffset } = this.local
     const { bytes, logStart, highWatermark } = response
     if (bytes.length > 0 || highWatermark <= endOffset) return []
-    // A source that still has records may begin within a batch, so a copy must not end at its log start offset.
+    // Never fill only up to the source's log start offset: if the source still has records, that offset may be in the
+    // middle of a batch.
     const isHole = logStart >= highWatermark || (await this.hasNothingFrom(endOffset, response))
     return isHole ? gaps(endOffset, highWatermark) : []
   }
 
   /**
-   * Whether there are no records from an offset on, after a response without batches. Only compaction removes records at the end, and a source that is slow may
-   * respond without batches, too: so it must do so several times with the same end, and know of no record there.
+   * Decides whether an empty response means that compaction has removed all records from `offset` on. A slow source
+   * also responds with nothing, so this requires several empty responses with the same end, and no record known there.
    */
   private async hasNothingFrom(offset: number, { wasFirst, highWatermark }: StoredBatches): Promise<boolean> {
     if (!this.local.isCompacted) return false
@@ -332,7 +349,7 @@ export class PartitionCopy {
     if (isCompacted && isLate && endOffset > logStart) this.losses.recordLateBatches(batches)
   }
 
-  /** Begins where the source begins, and remembers how far that is. */
+  /** Advances the mirror's log start offset to the source's, and records the source's end offset. */
   private trackSource({ highWatermark, lastStableOffset, logStart }: StoredBatches, respondedMs: number): void {
     const { local } = this
     const start = Math.min(logStart, local.highWatermark)
@@ -346,14 +363,18 @@ export class PartitionCopy {
     this.losses.withoutMarker = local.openTransactions().find(isOver)?.txnStartOffset ?? null
   }
 
-  /** The source has no such offset. Records that it has deleted are missing here, too; but a log that has become shorter has lost some. */
+  /**
+   * Handles a fetch of an offset that the source does not have. Records deleted from its start are skipped, but a
+   * shorter log means that the source has lost records.
+   */
   private async onOffsetOutOfRange(error: unknown): Promise<null> {
     if (!(error instanceof KafkaError)) throw error
-    // A broker that has just started may not know its topics yet. Another topic with this name is never read, so it can be asked again.
+    // Retry, because a broker that has just started may not know its topics yet. This is safe, since a different topic
+    // with the same name is never read.
     if (error.code === ErrorCode.UNKNOWN_TOPIC_ID)
       throw new Error(`the source does not know topic ${this.local.source.topic}: ${UNKNOWN_TOPIC}`, { cause: error })
     if (error.code !== ErrorCode.OFFSET_OUT_OF_RANGE) throw error
-    // It may have grown again before it reports its end.
+    // Validate again, because a truncated source may have grown back before it reports its end.
     this.isValidated = false
     await this.checkRange()
     return null

@@ -1,6 +1,6 @@
 import { baseOffset, crcMatches } from '@millrace/records'
 
-/** The copy of a partition must not resume automatically, because the source does not continue it. */
+/** Thrown when the source's log does not continue the mirror, so copying must not resume automatically. */
 export class CopyStopped extends Error {
   override readonly name = 'CopyStopped'
 }

@@ -3,11 +3,14 @@ import type { ClientWorld } from '@millrace/client/internal'
 /** A new limit takes effect after this time at the latest. */
 const MAX_PAUSE_MS = 500
 
-/** Throttles the bytes that all copies of a node read. The size of a response is not known in advance, so later requests wait until it is paid off. */
+/**
+ * Limits the bytes that all mirror partitions of a node read. A response's size is not known in advance, so it counts
+ * as a debt that later requests wait out.
+ */
 export class RateLimiter {
   private readonly clock: ClientWorld
   private readonly bytesPerSecond: () => number
-  /** Negative while the copies have read less than they may, down to the bytes of one second. */
+  /** The bytes read beyond the limit. It is negative when there is unused allowance, of at most one second's worth. */
   private debtBytes = 0
   private refilledMs: number
   private pause: Promise<void> | null = null
@@ -23,7 +26,10 @@ export class RateLimiter {
     this.debtBytes += bytes
   }
 
-  /** Null if a copy may read now. Otherwise it asks again after this pause, which all copies share. */
+  /**
+   * Returns null if a partition may read now. Otherwise returns a shared pause, after which the caller must check
+   * again.
+   */
   wait(): Promise<void> | null {
     if (this.pause !== null) return this.pause
     const ms = this.refill()
@@ -38,7 +44,7 @@ export class RateLimiter {
     return this.pause
   }
 
-  /** Returns the time until nothing is owed. */
+  /** Reduces the debt for the elapsed time, and returns how long until it is paid off. */
   private refill(): number {
     const rate = this.bytesPerSecond()
     const nowMs = this.clock.now()

@@ -19,8 +19,10 @@ import type { CopiedEnd } from './take-batches.ts'
 const LARGEST_BYTES = 256 * 1024 * 1024
 
 /**
- * Whether the source still has a batch that was copied. `bytes` is what it has from there on. Each of its replicas compacts at its own time, so either side may
- * lack records of the other. But compaction changes neither where a batch begins and ends, nor the records that stay.
+ * Whether a copied batch agrees with the source's batches (`bytes`) at the same offsets.
+ *
+ * Replicas compact independently, so either side may lack some of the other's records. But compaction changes neither
+ * batch boundaries nor the records that remain.
  */
 export function hasSameRecords(copied: Uint8Array, bytes: Uint8Array): boolean {
   const [first, last] = [baseOffset(copied, 0), lastOffset(copied, 0)]
@@ -35,7 +37,10 @@ export function hasSameRecords(copied: Uint8Array, bytes: Uint8Array): boolean {
   return true
 }
 
-/** Whether the source has records below the end of a copy from a later leader epoch than the copy's last batch. That shows a loss also where the copy has only gaps. */
+/**
+ * Whether the source has rewritten copied offsets, as shown by records with a later leader epoch than the mirror's last
+ * batch. This detects a loss even where the mirror has only gaps.
+ */
 export function isRewritten(bytes: Uint8Array, { endOffset, sourceEpoch }: CopiedEnd): boolean {
   return wholeBatches(bytes).some(
     (batch) =>
@@ -49,7 +54,7 @@ export function hasRecordsBefore(bytes: Uint8Array, offset: number): boolean {
   return wholeBatches(bytes).some((batch) => baseOffset(batch, 0) < offset && recordCount(batch, 0) > 0)
 }
 
-/** The batches of a response, which may end with an incomplete one. */
+/** Splits a response into batches, dropping an incomplete one at the end. */
 export function wholeBatches(bytes: Uint8Array): readonly Uint8Array[] {
   const batches: Uint8Array[] = []
   for (let at = 0, size = wholeBatchBytes(bytes, 0); size > 0; at += size, size = wholeBatchBytes(bytes, at))
@@ -57,7 +62,7 @@ export function wholeBatches(bytes: Uint8Array): readonly Uint8Array[] {
   return batches
 }
 
-/** The copy has another producer and leader epoch, but the same records. */
+/** Compares two batches, ignoring the producer and leader epoch, which change when a batch is copied. */
 function hasEqualBytes(one: Uint8Array, other: Uint8Array): boolean {
   return (
     baseOffset(one, 0) === baseOffset(other, 0) &&

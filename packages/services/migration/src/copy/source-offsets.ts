@@ -20,7 +20,7 @@ export class SourceOffsets {
     this.clock = clock
   }
 
-  /** The first offset and the end. */
+  /** Returns a source partition's earliest and latest offsets. */
   async range(topicPartition: TopicPartition): Promise<{ readonly earliest: number; readonly latest: number }> {
     const [earliest, latest] = await Promise.all([
       this.listOffset(topicPartition, 'earliest'),

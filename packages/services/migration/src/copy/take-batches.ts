@@ -24,22 +24,28 @@ export interface CopiedEnd {
 }
 
 export interface TakenBatches {
-  /** They continue the copy without a hole. */
+  /** The batches to append, contiguous with the end of the mirror. */
   readonly batches: readonly Uint8Array[]
   readonly sourceEpoch: number | null
-  /** The leader epoch of the next batch, if it is another one. Before it is taken, the source must show that it still has what was copied: an election may have made its log shorter. */
+  /**
+   * The leader epoch of the next batch, if it is a new epoch. The mirror must be validated before that batch is copied,
+   * because the election may have truncated the source's log.
+   */
   readonly nextEpoch: number | null
 }
 
-/** A gap holds its length in 32 bits. */
+/** The most offsets that one gap batch can span, since its length is a 32-bit integer. */
 const MAX_GAP = 2 ** 31 - 1
 
-/** The batches of a response from the source that continue a copy. Throws `CopyStopped` if the source has other records than the copy. */
+/**
+ * Returns the batches of a source response that continue the mirror. Throws `CopyStopped` if the two logs have
+ * diverged.
+ */
 export function takeBatches(bytes: Uint8Array, { endOffset, sourceEpoch }: CopiedEnd): TakenBatches {
   const batches: Uint8Array[] = []
   let end = endOffset
   let epoch = sourceEpoch
-  /** Of the copied batches with which the response begins. */
+  /** The leader epoch of the already copied batches at the start of the response. */
   let copiedEpoch: number | null = null
   for (let at = 0; ;) {
     const size = wholeBatchBytes(bytes, at)
@@ -48,13 +54,14 @@ export function takeBatches(bytes: Uint8Array, { endOffset, sourceEpoch }: Copie
     const batch = bytes.subarray(at, at + size)
     at += size
     const base = baseOffset(batch, 0)
-    // A response begins with the whole batch that has the offset.
+    // Skip batches that were already copied. A response starts with the whole batch that contains the requested offset.
     if (nextOffset(batch, 0) <= end) {
       copiedEpoch = leaderEpoch(batch, 0)
       continue
     }
     checkCrc(batch)
-    // Compaction leaves batches without records, which may begin within the copy. An emptied marker would commit what it has aborted.
+    // Compaction leaves empty batches, which may overlap the end of the mirror. They are replaced with gaps, because an
+    // emptied abort marker would be read as a commit.
     const isEmpty = recordCount(batch, 0) === 0
     if (base < end && !isEmpty)
       throw new CopyStopped(`the source has other records: a batch from ${base} to ${nextOffset(batch, 0) - 1}`)
@@ -69,7 +76,7 @@ export function takeBatches(bytes: Uint8Array, { endOffset, sourceEpoch }: Copie
 const OLD_FORMAT =
   'the source has records in a format from before Kafka 0.11; copy this topic with a consumer and a producer instead'
 
-/** Batches without records that fill the offsets from `from` to the one before `to`. */
+/** Returns empty batches that fill the offsets [from, to). */
 export function gaps(from: number, to: number): readonly Uint8Array[] {
   const count = Math.max(0, Math.ceil((to - from) / MAX_GAP))
   return Array.from({ length: count }, (_, at) => {
@@ -78,14 +85,14 @@ export function gaps(from: number, to: number): readonly Uint8Array[] {
   })
 }
 
-/** The id that a producer of transactions at the source has in the copy. */
+/** Maps the ID of a transactional producer at the source to its ID in the mirror. */
 export function copiedId(id: number): number {
   return id < MIRRORED_PRODUCER_ID_BASE ? id + MIRRORED_PRODUCER_ID_BASE : id
 }
 
 /**
- * Changes the producer of a batch in place. Producers of the source and of this cluster may have the same ids. So copied transactions get other ids, and other
- * batches lose theirs: otherwise a leader would treat the first records of a new producer as duplicates.
+ * Rewrites a batch's producer ID in place: transactional batches move to a reserved ID range, and others lose their ID.
+ * Otherwise it could collide with a local producer's, whose first records would be dropped as duplicates.
  */
 function withCopiedProducer(batch: Uint8Array): Uint8Array {
   const id = producerId(batch, 0)

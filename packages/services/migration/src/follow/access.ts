@@ -7,20 +7,20 @@ import {
 } from '@millrace/client'
 import { listAcls } from '../authorization.ts'
 
-/** What the last poll has found. A part is missing until it could be read once. */
+/** The ACLs and quotas that the last poll found. Each is undefined until it has been read once. */
 export interface SeenAccess {
   readonly acls?: SeenAcls | undefined
   readonly quotas?: SeenQuotas | undefined
 }
 
 interface SeenAcls {
-  /** Those of the source, and those that it has revoked but that could not be removed here yet. */
+  /** The source's ACLs, plus those that it has revoked but that could not be removed here yet. */
   readonly theirs: readonly Acl[]
-  /** Those that this cluster had, and those that were revoked here earlier but that the source still had. */
+  /** This cluster's ACLs, plus those that were revoked here but still exist at the source. */
   readonly held: readonly Acl[]
 }
 
-/** By entity and name. */
+/** The quotas of the last poll, keyed by entity and quota name. */
 type SeenQuotas = ReadonlyMap<string, SeenQuota>
 
 interface Quota {
@@ -31,27 +31,36 @@ interface Quota {
 }
 
 interface SeenQuota extends Quota {
-  /** The source has changed it, and this cluster has yet to follow. */
+  /** Whether the source has changed the quota, and this cluster has yet to apply the change. */
   readonly isWaiting: boolean
 }
 
 export interface CopiedAccess extends SeenAccess {
-  /** What either cluster has rejected. */
+  /** The requests that either cluster has rejected. */
   readonly problems: readonly AccessProblem[]
 }
 
 /** Why ACLs or quotas were not copied. */
 export interface AccessProblem {
   readonly message: string
-  /** Applications would be denied here, or a permission is missing. Quotas that a cluster does not support block nothing. */
+  /**
+   * True if applications would be denied access here, or a permission is missing. Unsupported quotas do not block a
+   * promotion.
+   */
   readonly blocksPromotion: boolean
 }
 
 /**
- * Copies ACLs and quotas. Those that only this cluster has stay, unless they existed at the last poll (`before`) and have since been removed at the source.
- * Local revocations and changes since then also stay: when two sites copy each other, the source holds only a copy, which will follow.
- * The first poll copies everything. Later, an ACL or value is copied only after two consecutive polls have seen it: by then its site of origin has seen it
- * too, and does not mistake the copy for a change. Removals apply at once. A rejection does not block the rest. Returns `before` for the next poll.
+ * Copies ACLs and quotas, and returns the `before` argument for the next poll. A rejected change does not block the
+ * others.
+ *
+ * The rules let two sites mirror each other:
+ * - The first poll copies everything.
+ * - Later, an entry is copied only after two consecutive polls have seen it. By then its site of origin has seen it
+ *   too, and will not mistake the copy for a change.
+ * - An entry that was removed at the source since the last poll is removed at once. Other entries that exist only here
+ *   are kept.
+ * - Local changes and revocations are kept, because the source may hold only a stale copy.
  */
 export async function copyAccess(clusters: AccessClusters, before: SeenAccess = {}): Promise<CopiedAccess> {
   const { source, target, confirmSource } = clusters
@@ -71,7 +80,7 @@ export async function copyAccess(clusters: AccessClusters, before: SeenAccess = 
   return { acls, quotas, problems }
 }
 
-/** What would keep ACLs and quotas from being copied, as far as reading them shows it. Changes nothing. */
+/** Returns the problems that would prevent copying ACLs and quotas, as far as read-only requests can tell. */
 export async function checkAccess({ source, target }: AccessClusters): Promise<readonly AccessProblem[]> {
   const problems: AccessProblem[] = []
   const failed = (what: Kind) => (error: Error) => void problems.push(accessProblem(what, error))
@@ -101,7 +110,7 @@ interface AccessClusters {
 
 interface Poll {
   readonly target: Client
-  /** Reports a failure. */
+  /** Awaits a call, reports any failure, and returns whether it succeeded. */
   readonly succeeds: (call: Promise<unknown>) => Promise<boolean>
 }
 
@@ -111,7 +120,7 @@ async function syncAcls(
   before: SeenAcls | undefined,
 ): Promise<SeenAcls> {
   const own = wanted === null ? null : await listAcls(target)
-  // A cluster without access control has no ACLs to follow, or cannot have any.
+  // There is nothing to copy if either cluster has no authorizer.
   if (wanted === null || own === null) return { theirs: [], held: [] }
   const { theirs, held } = before ?? { theirs: wanted, held: [] }
   const missing = without(wanted, [...own, ...held])
@@ -137,7 +146,8 @@ async function syncQuotas(
   for (const [key, now] of pairQuotas(wanted, own)) {
     const last = before?.get(key) ?? { theirs: null, own: null, isWaiting: false }
     const isChanged = now.theirs !== last.theirs
-    // What has changed here since the last poll stays, unless it has only followed the source, as through another node.
+    // Keep a value that was changed here since the last poll, unless that change only copied the source's value, as
+    // another node may have done.
     const isUntouched = now.own === last.own || (last.isWaiting && now.own === last.theirs)
     const isNews = (isChanged || last.isWaiting) && isUntouched
     const isWaiting = now.theirs !== now.own && (before === undefined ? isChanged : isNews)
@@ -165,13 +175,12 @@ function pairQuotas(theirs: readonly ClientQuotas[], own: readonly ClientQuotas[
   return found
 }
 
-/** What the first list has and the second one lacks. */
 function without<T>(all: readonly T[], present: readonly T[]): readonly T[] {
   const known = new Set(present.map(canonicalText))
   return all.filter((one) => !known.has(canonicalText(one)))
 }
 
-/** The members of an object can be in any order. */
+/** Serializes a value with sorted keys, so that comparisons ignore field order. */
 function canonicalText(value: unknown): string {
   return JSON.stringify(value, (_name, member: unknown) =>
     typeof member === 'object' && member !== null && !Array.isArray(member)

@@ -10,10 +10,14 @@ import {
 } from '@millrace/client'
 import { type Clusters, outcomes } from '../clusters.ts'
 
-/** Offsets of these groups are committed by their members. Those of share groups are not positions. */
+/**
+ * The group types whose offsets are copied. Share groups are excluded, because their offsets are not read positions.
+ */
 export const GROUPS_WITH_OFFSETS = ['classic', 'consumer', 'streams']
 const CHUNK_SIZE = 20
-/** The offsets of a group that still reads at the source change at every pass. */
+/**
+ * Limits the passes of the final copy, because a group that still reads at the source has new offsets on every pass.
+ */
 const LAST_PASSES = 3
 const TOO_EARLY =
   'its consumers started here before its offsets were copied: stop them, delete its offsets here, and wait until it is ready'
@@ -28,7 +32,7 @@ export function isUnnamed({ groupId }: GroupListing): boolean {
   return groupId === ''
 }
 
-/** The groups of the source whose offsets this cluster can have. */
+/** Lists the source's groups whose offsets can be copied. */
 export async function copyableGroups({ admin }: Client): Promise<readonly GroupListing[]> {
   return (await admin.groups.list({ types: GROUPS_WITH_OFFSETS })).filter((group) => !isUnnamed(group))
 }
@@ -40,7 +44,10 @@ export async function skippedGroupsNote({ admin }: Client): Promise<string | nul
 }
 
 export interface CopiedGroups {
-  /** Groups that read copied topics. Their offsets are now those of the source, as far as the records were copied, or their own. */
+  /**
+   * The groups that read mirror topics. Each now has the source's offsets (capped at the end of the mirror), or has
+   * committed its own here.
+   */
   readonly copied: readonly string[]
   /** Groups that could not be read or written, each with the reason. */
   readonly failed: readonly { readonly group: string; readonly problem: string }[]
@@ -49,7 +56,7 @@ export interface CopiedGroups {
 /** The offsets that a group has in the new cluster. */
 export class TargetOffsets {
   private readonly byPartition: ReadonlyMap<string, MarkedOffset>
-  /** The topics that its members have read here. */
+  /** The topics that the group's members have already read in this cluster. */
   private readonly moved: ReadonlySet<string>
 
   constructor(offsets: readonly MarkedOffset[], listing: GroupListing | undefined) {
@@ -62,14 +69,17 @@ export class TargetOffsets {
     return this.byPartition.get(partitionKey(topicPartition))
   }
 
-  /** What a client has committed here stays, whatever is committed at the source. Members take a whole topic with them. */
+  /**
+   * Whether this partition's offset is still copied from the source. That stops once a client commits it here, and for
+   * the whole topic once the group's members read it here.
+   */
   follows(topicPartition: PartitionId): boolean {
     const offset = this.get(topicPartition)
     return !this.moved.has(topicPartition.topic) && (offset === undefined || !isOwn(offset))
   }
 }
 
-/** A group that only has offsets has no protocol. */
+/** Whether a group has ever had members. A group that only stores offsets has no protocol type. */
 export function hasHadMembers({ protocolType }: GroupListing): boolean {
   return protocolType !== ''
 }
@@ -78,12 +88,13 @@ export function isOwn({ copies }: MarkedOffset): boolean {
   return copies === 0
 }
 
-/** What these groups have in the new cluster, in their order. */
+/** Reads these groups' offsets in the target cluster, in the order of `ids`. */
 export async function readTargetOffsets(
   { admin }: Client,
   ids: readonly string[],
 ): Promise<readonly (TargetOffsets | Error)[]> {
-  // Offsets before groups: a group that gets its first member in between must not look like one without members.
+  // Read the offsets before listing the groups, so that a group that gains its first member in between is not taken for
+  // one without members.
   const found = await outcomes(admin.groups.markedOffsets(ids))
   const listings = new Map((await admin.groups.list()).map((one) => [one.groupId, one]))
   return ids.map((id, at) => {
@@ -93,14 +104,17 @@ export async function readTargetOffsets(
 }
 
 /**
- * Gives groups the offsets that they have at the source, but none above the end of a copy. If another call comes between, its offsets stay. `isRenewal` also
- * writes those that have not changed, so that they do not expire here.
+ * Copies group offsets from the source, capped at the end of each mirror partition. Offsets written by a concurrent
+ * call are not overwritten. `isRenewal` also rewrites unchanged offsets, so that they do not expire here.
  */
 export async function copyOffsets(clusters: Clusters, isRenewal = false): Promise<CopiedGroups> {
   return (await copyOnce(clusters, isRenewal)).groups
 }
 
-/** The last copy before a promotion. A node may write older offsets at the same time, and nobody would correct them, so it retries until nothing has changed. */
+/**
+ * Copies the offsets for the last time before a promotion. It repeats until nothing changes, because a node may
+ * concurrently write older offsets that nothing would correct later.
+ */
 export async function copyLastOffsets(clusters: Clusters): Promise<CopiedGroups> {
   for (let pass = 1; ; pass++) {
     const { groups, hasWritten } = await copyOnce(clusters, false)
@@ -113,7 +127,7 @@ async function copyOnce(
   isRenewal: boolean,
 ): Promise<{ readonly groups: CopiedGroups; readonly hasWritten: boolean }> {
   const ids = (await copyableGroups(source)).map(({ groupId }) => groupId)
-  // In this order, so that a copy only replaces an offset that was read from the source before it.
+  // Read the target first, so that an offset is only ever replaced by one that was read from the source later.
   const present = await readTargetOffsets(target, ids)
   const wanted = await outcomes(source.admin.groups.offsetsOfAll(ids))
   const offsets = wanted.map((all) => (all instanceof Error ? [] : all.flatMap((one) => toTargetOffsets(one, topics))))
@@ -159,7 +173,10 @@ export async function findShareGroups({ admin }: Client, topics: readonly string
   })
 }
 
-/** Brokers do not list the groups whose coordinator is missing. Returns that as a problem, if this user may see it. */
+/**
+ * Returns a problem if a group coordinator is unavailable, because listings silently omit its groups. This is
+ * detectable only if the user may describe the offsets topic.
+ */
 export async function unlistedGroups({ admin }: Client, where: 'here' | 'at the source'): Promise<readonly string[]> {
   const topic = await admin.describeTopic(OFFSETS_TOPIC).catch((error: unknown) => {
     if (error instanceof KafkaError && UNSEEN.has(error.code)) return null
@@ -183,7 +200,7 @@ function toTargetOffsets(
   return (topics.get(source) ?? []).map((topic) => ({ topic, partition, offset, metadata }))
 }
 
-/** Leaves out the partitions without a leader. */
+/** Returns the end offsets, omitting partitions without a leader. */
 async function readEndOffsets({ admin }: Client, all: readonly PartitionId[]): Promise<ReadonlyMap<string, number>> {
   const topicPartitions = new Map(all.map((one) => [partitionKey(one), one]))
   const found = await admin.partitionOffsets([...topicPartitions.values()], 'latest')
@@ -194,14 +211,14 @@ async function readEndOffsets({ admin }: Client, all: readonly PartitionId[]): P
   )
 }
 
-/** Nothing if the end is unknown. */
+/** Returns the offset to commit in the target, or an empty list if the mirror's end is unknown. */
 function nextCopy(
   wanted: Required<NewOffset>,
   end: number | undefined,
   present: MarkedOffset | undefined,
 ): OffsetCopy[] {
   if (end === undefined) return []
-  // Above the end, a consumer would reset its offset or skip the next records.
+  // Cap the offset at the end of the mirror. Beyond it, a consumer would reset its offset or skip records.
   const offset = Math.min(wanted.offset, end)
   return [{ ...wanted, offset, copies: (present?.copies ?? 0) + 1 }]
 }

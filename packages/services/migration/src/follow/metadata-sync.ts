@@ -8,9 +8,9 @@ import { copyAccess, type SeenAccess } from './access.ts'
 import { copyOffsets } from './groups.ts'
 import { copySettings } from './settings.ts'
 
-/** What a copy copies. */
+/** The source topic of a mirror topic. */
 export interface CopyOrigin extends MirrorSource {
-  /** Null if the version that created the copy did not store it. */
+  /** The source's cluster ID, or null if the release that created the mirror did not store it. */
   readonly clusterId: string | null
 }
 
@@ -19,9 +19,9 @@ export interface MetadataSyncDeps {
   readonly clock: ClientWorld
   readonly source: Client
   readonly target: Client
-  /** The copies that are not promoted, by their names here. */
+  /** Returns the mirror topics that have not been promoted, keyed by local name. */
   readonly copies: () => ReadonlyMap<string, CopyOrigin>
-  /** False while another node of the cluster follows groups and settings. */
+  /** Whether this node is the one that copies group offsets and topic settings. */
   readonly followsGroups: () => boolean
 }
 
@@ -31,14 +31,14 @@ const SHORTEST_PAUSE_MS = 1_000
 const SETTINGS_EVERY = 6
 const RENEWAL_MS = 3_600_000
 
-/** Keeps the offsets of groups, the settings of topics, ACLs and quotas as they are at the source. */
+/** Keeps group offsets, topic settings, ACLs and quotas in sync with the source. */
 export class MetadataSync {
   private readonly deps: MetadataSyncDeps
   private timer: ClientTimer
   private isStopped = false
   private polls = 0
   private renewedMs = Number.NEGATIVE_INFINITY
-  /** The last poll of ACLs and quotas, and the cluster that it has read. */
+  /** The result of the last poll of ACLs and quotas, and the ID of the cluster that it came from. */
   private seen: { readonly clusterId: string; readonly access: SeenAccess } | null = null
   private readonly problems = new Map<string, string>()
 
@@ -71,7 +71,7 @@ export class MetadataSync {
     if (isFullSync && copies !== null)
       await this.attempt('settings', async () => copySettings(await this.clusters(copies)))
     if (isFullSync) await this.syncAccess()
-    // An operator who moves a group waits for the next poll, however long a poll takes.
+    // Subtract the poll's duration from the pause, because an operator who moves a group is waiting for the next poll.
     if (!this.isStopped) this.timer = this.schedulePoll(Math.max(SHORTEST_PAUSE_MS, GROUPS_MS - (clock.now() - began)))
   }
 
@@ -85,7 +85,10 @@ export class MetadataSync {
     })
   }
 
-  /** Every node does this. Only one that has seen an ACL at the source can tell that it was revoked, and any single node may be restarted just then. */
+  /**
+   * Copies ACLs and quotas. Every node does this, because only a node that saw an ACL earlier can detect its
+   * revocation, and any single node might be restarting then.
+   */
   private syncAccess(): Promise<void> {
     return this.attempt('ACLs and quotas', async () => {
       const { source, target } = this.deps
@@ -95,7 +98,7 @@ export class MetadataSync {
           throw new Error(`migration.source.config now reaches cluster ${clusterId}, from which no topic is copied`)
         if ((await readClusterId(source)) !== clusterId) throw new Error('the source was replaced while it was read')
       }
-      // What another cluster had was not revoked by this one.
+      // Discard a previous poll of a different cluster, or its ACLs would look revoked.
       const before = this.seen?.clusterId === clusterId ? this.seen.access : undefined
       const { problems, ...access } = await copyAccess({ source, target, confirmSource }, before)
       this.seen = { clusterId, access }
@@ -103,7 +106,7 @@ export class MetadataSync {
     })
   }
 
-  /** A copy that stores no cluster ID identifies its source by the ID of its topic. */
+  /** Whether any mirror topic comes from this cluster. Mirrors without a stored cluster ID are matched by topic ID. */
   private async hasCopiesFrom(clusterId: string): Promise<boolean> {
     const copies = copiesFrom(clusterId, this.deps.copies())
     if ([...copies.values()].some((copy) => copy.clusterId !== null)) return true
@@ -115,7 +118,10 @@ export class MetadataSync {
     return { source, target, topics: await stillAtSource(source, copiesFrom(await readClusterId(source), copies)) }
   }
 
-  /** What fails does not hold up the rest. A problem is logged when it appears or changes. */
+  /**
+   * Runs one part of a poll, so that its failure does not block the others. A problem is logged when it appears or
+   * changes.
+   */
   private async attempt(what: string, run: () => Promise<readonly string[]>): Promise<void> {
     const [problem] = await run().catch((error: Error) => [`${what} cannot be copied: ${error.message}`])
     if (problem === undefined) return void this.problems.delete(what)
@@ -125,12 +131,15 @@ export class MetadataSync {
   }
 }
 
-/** Leaves out the copies that store the ID of another cluster. */
+/** Filters out the mirror topics whose stored source is another cluster. */
 function copiesFrom(clusterId: string, copies: ReadonlyMap<string, CopyOrigin>): ReadonlyMap<string, CopyOrigin> {
   return new Map([...copies].filter(([, copy]) => (copy.clusterId ?? clusterId) === clusterId))
 }
 
-/** The copies by the names of their sources. Another topic that has got such a name is left out: its offsets and its retention are not those of the copy. */
+/**
+ * Groups mirror topics by the name of their source topic. A recreated source topic is omitted, because its offsets and
+ * retention do not apply to the mirror.
+ */
 export async function stillAtSource(
   source: Client,
   copies: ReadonlyMap<string, MirrorSource>,

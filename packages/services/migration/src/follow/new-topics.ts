@@ -14,8 +14,8 @@ interface Listings {
 }
 
 /**
- * Creates the missing copies of schedules and retry topics, and returns what has failed. The source creates these at their first use, which can be long after
- * the start, and a failover would lose all their records.
+ * Creates missing mirrors of schedule and retry topics, and returns the failures. The source creates these topics on
+ * first use, possibly long after the migration began, and a failover would otherwise lose their records.
  */
 export async function copyNewTopics(clusters: Clusters, { theirs, own }: Listings): Promise<readonly string[]> {
   const { source, topics } = clusters

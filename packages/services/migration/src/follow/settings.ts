@@ -4,12 +4,12 @@ import { type Clusters, outcomes } from '../clusters.ts'
 import { copyNewTopics } from './new-topics.ts'
 import { isOfTopic, translate } from './topic-settings.ts'
 
-/** Topics in one request. */
+/** The maximum number of topics per request. */
 const CHUNK_SIZE = 500
 
 /**
- * Gives copies the settings, the number of partitions and the related topics that their topics have at the source. Returns what has failed: one topic does
- * not hold up the others.
+ * Copies settings, partition counts and related topics from the source. One topic's failure does not block the others;
+ * all failures are returned.
  */
 export async function copySettings({ source, target, topics }: Clusters): Promise<readonly string[]> {
   const [theirs, own] = await Promise.all([source.admin.listTopics(), target.admin.listTopics()])
@@ -69,7 +69,10 @@ async function alterSettings(
 
 type Settings = readonly ConfigEntry[] | Error
 
-/** What has to change so that a topic has the settings of another one. What this cluster does not know or rejects is left out. */
+/**
+ * Returns the changes that give a topic the `wanted` settings, omitting those that this cluster does not know or would
+ * reject.
+ */
 export function settingChanges(
   wanted: readonly ConfigEntry[],
   present: readonly ConfigEntry[],
@@ -79,7 +82,7 @@ export function settingChanges(
   const own = new Map(present.flatMap((one) => (isOfTopic(one) ? [[one.name, one.value] as const] : [])))
   return Object.fromEntries([
     ...[...given].filter(([name, value]) => known.has(name) && own.get(name) !== value),
-    // A copy can be protected although its source is not, and Apache Kafka has no such setting.
+    // Keep delete protection, which a mirror may have even if its source does not. Apache Kafka has no such setting.
     ...[...own.keys()]
       .filter((name) => !given.has(name) && name !== DELETE_PROTECTION)
       .map((name) => [name, null] as const),

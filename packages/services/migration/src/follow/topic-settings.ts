@@ -1,30 +1,38 @@
 import type { ConfigEntry } from '@millrace/client'
 import { parseBoolean, parseInteger, TOPIC_KEYS, topicConfigProblem, topicConfigsProblem } from '@millrace/settings'
 
-/** The settings of a topic of the source, as this cluster can have them. */
+/** The settings of a source topic, translated for this cluster. */
 export interface Translated {
-  /** What the copy gets. */
+  /** The settings to apply to the mirror topic. */
   readonly settings: ReadonlyMap<string, string>
-  /** Settings that somebody has chosen at the source, but that are unknown or without effect here. */
+  /** The settings that were explicitly set at the source, but are unknown or have no effect here. */
   readonly ignored: readonly string[]
   /** Values that this cluster does not accept, each with what the copy gets instead. */
   readonly replaced: readonly string[]
 }
 
-/** Settings of the copy itself, the one that stops the scheduler for a cutover, and those that name brokers while replicas move. Each cluster has its own. */
+/**
+ * Settings that each cluster keeps for itself: the mirror settings, the scheduler switch for a cutover, and replication
+ * throttles, which name brokers.
+ */
 const OWN = /^mirror\.|^scheduler\.enable$|\.replication\.throttled\.replicas$/
-/** These have no effect on the copy, because a mirror topic cannot be tiered. */
+/** Tiered storage settings, which have no effect because a mirror topic cannot be tiered. */
 const TIERING = /^remote\.|^local\.retention\./
-/** Kafka 3.6 has split it into these two, and 4.0 has removed it. */
+/** The old timestamp limit. Kafka 3.6 split it into the two settings below, and 4.0 removed it. */
 const DIFFERENCE = 'message.timestamp.difference.max.ms'
 const DIRECTIONS = ['message.timestamp.before.max.ms', 'message.timestamp.after.max.ms']
 const NO_LIMIT = '9223372036854775807'
-/** Kafka before 4.0 accepts smaller segments. With the default instead, compaction and retention would wait for a gigabyte. */
+/**
+ * The minimum segment size here. Smaller values from Kafka before 4.0 are raised to it, because the 1 GB default would
+ * delay compaction and retention.
+ */
 const SMALLEST_SEGMENT = 1024 * 1024
 
 /**
- * Every effective value becomes a setting of the copy, wherever it comes from. The defaults of the two clusters can differ and change, and the source of a
- * value proves nothing: Kafka calls a retention that `log.retention.hours` gives a default.
+ * Turns every effective setting of the source topic into an override on the mirror, including defaults.
+ *
+ * The two clusters' defaults can differ and change. A value's reported origin is also unreliable: Kafka calls a
+ * retention set by `log.retention.hours` a default.
  */
 export function translate(entries: readonly ConfigEntry[]): Translated {
   const settings = new Map<string, string>()
@@ -35,7 +43,8 @@ export function translate(entries: readonly ConfigEntry[]): Translated {
     const key = TOPIC_KEYS.get(name)
     if (key?.effect !== 'yes' || TIERING.test(name)) {
       if (source !== 'default' && value !== key?.default) ignored.push(name)
-      // Tools that manage topics expect to find what they have set.
+      // Keep an explicit override even if it has no effect here, because topic management tools expect to find what
+      // they set.
       if (key !== undefined && source === 'topic' && isAccepted(name, value)) settings.set(name, value)
     } else if (isAccepted(name, value)) settings.set(name, value)
     else if (name === 'segment.bytes' && parseInteger(value) < SMALLEST_SEGMENT) {
@@ -46,12 +55,15 @@ export function translate(entries: readonly ConfigEntry[]): Translated {
   return { settings, ignored, replaced }
 }
 
-/** Whether the topic itself has this setting, and it would follow that of a source. */
+/** Whether this is a topic-level override that is kept in sync with the source. */
 export function isOfTopic({ name, value, source }: ConfigEntry): boolean {
   return source === 'topic' && value !== null && !OWN.test(name)
 }
 
-/** In Kafka the old setting applies to each direction that has no limit of its own. */
+/**
+ * Replaces the old timestamp limit with the two newer settings. As in Kafka, it applies to each direction that has no
+ * limit of its own.
+ */
 function withTimestampLimits(entries: readonly ConfigEntry[]): readonly ConfigEntry[] {
   const old = entries.find(({ name }) => name === DIFFERENCE)
   if (old === undefined) return entries

@@ -4,14 +4,14 @@ import { deniedTopics } from '../authorization.ts'
 import { isCopyable, type TopicWithSettings, withSettings } from './moved-topics.ts'
 import { withRelated } from './related-topics.ts'
 
-/** What some names and patterns match. */
+/** The result of matching topic names and patterns. */
 export interface Chosen<T> {
   readonly topics: readonly T[]
   /** The names and patterns that match nothing. */
   readonly unknown: readonly string[]
 }
 
-/** The topics of the source that a command is about. */
+/** The source topics that a command operates on. */
 export interface ChosenTopics extends Chosen<TopicWithSettings> {
   /** Topics that the patterns match, but that are copied only on request. */
   readonly leftOut: readonly string[]
@@ -19,14 +19,20 @@ export interface ChosenTopics extends Chosen<TopicWithSettings> {
   readonly denied: ReadonlyMap<string, string>
 }
 
-/** State of the brokers, which not every version marks as internal. It means nothing to another cluster. */
+/**
+ * The brokers' own state topics, which are meaningless in another cluster. Not every Kafka version marks them as
+ * internal.
+ */
 const OF_BROKERS = /^__(consumer_offsets|transaction_state|share_group_state|cluster_metadata|remote_log_metadata)$/
-/** Vendors keep the state of their clusters under such names, but MSK Connect and ksqlDB keep that of applications there, too. */
+/**
+ * Prefixes that vendors use for cluster state. They can still be selected explicitly, because MSK Connect and ksqlDB
+ * use them for application state.
+ */
 const RESERVED = /^(__|_confluent)/
 
 /**
- * The topics of the source that the patterns match, with their settings. Like a hidden file in a shell, a topic with a reserved name is chosen only by a
- * pattern that begins in the same way. The topics of delayed delivery come with their topics and groups.
+ * Returns the source topics that match the patterns, with their settings and their related schedule and retry topics.
+ * Like a hidden file in a shell, a reserved name matches only a pattern with the same prefix.
  */
 export async function chooseTopics(source: Client, patterns: readonly string[]): Promise<ChosenTopics> {
   const all = (await source.admin.listTopics()).filter((topic) => isCopyable(topic) && !OF_BROKERS.test(topic.name))
@@ -49,7 +55,7 @@ export async function chooseTopics(source: Client, patterns: readonly string[]):
   }
 }
 
-/** The topics whose names match one of the patterns, such as `orders` or `orders*`. Without patterns all. */
+/** Returns the topics that match a pattern such as `orders` or `orders*`, or all topics if there are no patterns. */
 export function matchingTopics<T extends { readonly name: string }>(
   all: readonly T[],
   patterns: readonly string[],

@@ -5,17 +5,20 @@ import { decodeRecords } from '../copy/same-records.ts'
 import { type MovedPartition, sourcePartition } from './ends.ts'
 import type { PartitionReader } from './partition-readers.ts'
 
-/** The records of a partition that the source does not have: from `from` to the one before `to`. */
+/** The offset range [from, to) of a partition that the source does not have. */
 export interface NewRecords extends MovedPartition {
   readonly own: PartitionReader
   readonly from: number
   readonly to: number
 }
 
-/** Above the ids that clusters give, and below those of copied transactions. */
+/**
+ * The base of the producer IDs for a failback. It is above the IDs that clusters allocate, and below those of mirrored
+ * transactions.
+ */
 const RETURNING_IDS = 2 ** 51
 const SEQUENCES = 2 ** 31
-/** Small batches are joined up to this size, because each request waits for the one before. */
+/** Small batches are merged up to this size, because requests are sent one at a time. */
 const JOINED_BYTES = 256 * 1024
 const REPEATED: ReadonlySet<number> = new Set([
   ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER,
@@ -23,10 +26,11 @@ const REPEATED: ReadonlySet<number> = new Set([
 ])
 
 /**
- * Writes records to the source at the offsets that they have here, and yields how many each time. Throws at the first that cannot have its offset.
+ * Writes records back to the source at the same offsets, and yields the count after each write. Throws at the first
+ * record that cannot keep its offset.
  *
- * Every run writes as the same idempotent producer, and a record's sequence number is its offset. So the source itself rejects duplicates, whether from a
- * second command or from one that was interrupted before its response.
+ * Every run uses the same idempotent producer, with offsets as sequence numbers. So the source itself rejects
+ * duplicates from a concurrent or interrupted run.
  */
 export async function* copyRecordsBack(source: Client, wanted: NewRecords): AsyncGenerator<number, void, undefined> {
   const producerId = returningId(wanted)
@@ -47,7 +51,7 @@ export async function* copyRecordsBack(source: Client, wanted: NewRecords): Asyn
   }
 }
 
-/** The producer as which the records of this copy go back. */
+/** Returns the producer ID with which this topic's records are written back to the source. */
 export function returningId({ topic }: MovedPartition): number {
   return RETURNING_IDS + crc32c(Buffer.from(topic.topicId))
 }
@@ -58,7 +62,7 @@ interface MergedBatch {
   bytes: number
 }
 
-/** Yields all records up to the first hole or transaction, and then throws. */
+/** Yields the records in merged batches. Throws on reaching an offset gap or a transaction. */
 async function* mergeBatches({ topic, own, from, to }: NewRecords): AsyncGenerator<MergedBatch, void, undefined> {
   const maxBytes = Math.min(JOINED_BYTES, topic.maxBatchBytes / 2)
   let next = from

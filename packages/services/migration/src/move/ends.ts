@@ -10,21 +10,24 @@ export interface MovedPartition {
   readonly partition: number
 }
 
-/** Where a partition ends at the source and here; null without a leader, or if the copy does not have it yet. */
+/**
+ * A partition's end offsets at the source and here. Each is null if there is no leader, or if the mirror lacks the
+ * partition.
+ */
 export interface PartitionEnds extends MovedPartition {
   readonly source: number | null
   readonly own: number | null
-  /** Somebody gave the copy more partitions than the source has. This one counts as empty there. */
+  /** Whether the partition was added only to the mirror. It then counts as empty at the source. */
   readonly isOnlyHere: boolean
 }
 
 export interface Ends {
   readonly ends: readonly PartitionEnds[]
-  /** The copies whose topic the source does not have, each with the reason. They have no ends. */
+  /** The mirror topics whose source topic is missing, each with the reason. They are not in `ends`. */
   readonly orphans: ReadonlyMap<MovedTopic, string>
 }
 
-/** The ends of all partitions that the topics have here or at the source, which may have got more since. */
+/** Reads the end offsets of all partitions on both sides, including partitions that the source has added since. */
 export async function readEnds(source: Client, target: Client, topics: readonly MovedTopic[]): Promise<Ends> {
   const originOf = await findOrigins(source, topics)
   const orphans = new Map<MovedTopic, string>()
@@ -41,7 +44,7 @@ export async function readEnds(source: Client, target: Client, topics: readonly 
       isOnlyHere: partition >= length,
     }))
   })
-  // The copy first: it can be further than the source was a moment ago, but not further than it is a moment later.
+  // Read the mirror first. In the other order, it could appear to be ahead of a source that is being written to.
   const own = await target.admin.partitionOffsets(topicPartitions.map(targetPartition), 'latest')
   const there = await source.admin.partitionOffsets(topicPartitions.map(sourcePartition), 'latest')
   const ends = topicPartitions.map((one, at) => ({
@@ -52,7 +55,7 @@ export async function readEnds(source: Client, target: Client, topics: readonly 
   return { ends, orphans }
 }
 
-/** Finds for a copy its topic at the source, or the reason why the source does not have it. */
+/** Returns a function that finds a mirror's source topic, or the reason why it is missing. */
 export async function findOrigins(
   source: Client,
   topics: readonly MovedTopic[],
@@ -65,7 +68,10 @@ export async function findOrigins(
     otherCluster(topic, clusterId) ?? denied.get(topic.source) ?? verifyIdentity(topic, theirs.get(topic.source))
 }
 
-/** A name alone does not say that a topic is the one that was copied. Kafka gives topics no ids while its inter.broker.protocol.version is below 2.8. */
+/**
+ * Checks by ID that a source topic is the one that was mirrored. Kafka topics have no IDs while
+ * `inter.broker.protocol.version` is below 2.8.
+ */
 function verifyIdentity(topic: MovedTopic, found: TopicMetadata | undefined): TopicMetadata | string {
   const { source, sourceId } = topic
   const otherwise = topic.sourceClusterId === null ? ', or --from names another cluster' : ''

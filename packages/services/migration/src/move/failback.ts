@@ -11,11 +11,11 @@ import { hasMembers } from './status.ts'
 
 /** What was copied back to the source. */
 export interface FailbackResult {
-  /** New records of promoted topics, which have the same offsets there now. */
+  /** The number of records written since the promotion that the source now has at the same offsets. */
   readonly records: number
-  /** Groups that resume at the source where they were here. */
+  /** The groups whose offsets were copied back to the source. */
   readonly groups: readonly string[]
-  /** Groups that still have members here. Their offsets stay here until these have stopped. */
+  /** The groups that still have members here. Their offsets are not copied until those members stop. */
   readonly reading: readonly string[]
   readonly problems: readonly string[]
 }
@@ -43,7 +43,7 @@ export async function failBack(
   topics: readonly MovedTopic[],
   { onRecords = () => undefined, quietMs = QUIET_MS, sleep = setTimeout }: FailbackOptions = {},
 ): Promise<FailbackResult> {
-  // Their records would get mixed at the source, and so would the offsets of their groups.
+  // Refuse several mirrors of one source topic, because their records and group offsets would be mixed at the source.
   const twins = [...Map.groupBy(topics, (topic) => topic.source).values()].filter(({ length }) => length > 1)
   const problems = twins.map(
     (all) => `${all.map(({ name }) => name).join(' and ')} are copies of one topic: name one of them`,
@@ -66,7 +66,7 @@ export async function failBack(
   return { records: back.records, groups: back.groups, reading: back.reading, problems: back.problems }
 }
 
-/** The offsets are read in order to change them, which needs READ on the group. */
+/** Rethrows a denial as requiring READ on the group, because the offsets are read only in order to change them. */
 function needingRead(error: unknown): never {
   throw error instanceof AuthorizationError ? error.needing('read') : error
 }
@@ -85,7 +85,10 @@ class Failback implements FailbackResult {
   /** The names of the topics that have a partition with a problem. */
   readonly incomplete = new Set<string>()
   private readonly deps: FailbackDeps
-  /** Up to where both sides have the same records, by the names of partitions here. A partition that has diverged is not among them. */
+  /**
+   * The offset up to which both sides have the same records, keyed by local partition name. Diverged partitions are
+   * omitted.
+   */
   private readonly common = new Map<string, number>()
   /** The names of the partitions that have a problem. */
   private readonly stuck = new Set<string>()
@@ -125,7 +128,7 @@ class Failback implements FailbackResult {
     }
   }
 
-  /** Throws unless the shorter side has only records that the other one has got, too. */
+  /** Throws unless the shorter log is a prefix of the longer one. */
   private async checkCommon(moved: MovedPartition, { from, to }: { from: number; to: number }): Promise<void> {
     const { readers } = this.deps
     const last = Math.min(from, to) - 1
@@ -143,19 +146,22 @@ class Failback implements FailbackResult {
       )
   }
 
-  /** For an offset since the promotion at which the sides do not differ. That proves nothing if one of them has no record there. */
+  /**
+   * Whether the record at an offset after the promotion is known to have been copied back. The caller has found no
+   * difference there, but that proves nothing if one side lacks the record.
+   */
   private async wasCopiedBack(moved: MovedPartition, offset: number): Promise<boolean> {
     const { readers } = this.deps
     const [theirs, ours] = await Promise.all([
       readers.source(moved).recordAt(offset),
       readers.own(moved).recordAt(offset),
     ])
-    // Then nothing up to this offset is left that could go back.
+    // If this side has deleted the record too, nothing up to this offset remains to be copied back.
     if (theirs === null || theirs === 'deleted') return ours === 'deleted'
     return (ours !== null && ours !== 'deleted') || theirs.producerId === returningId(moved)
   }
 
-  /** Starting the producers at the source now would strand their last records here. */
+  /** Reports producers that are still writing here. Moving them to the source now would strand their last records. */
   async findProducers(before: readonly PartitionEnds[]): Promise<void> {
     const now = await this.deps.target.admin.partitionOffsets(before.map(targetPartition), 'latest')
     for (const [at, ends] of before.entries()) {
@@ -201,7 +207,8 @@ class Failback implements FailbackResult {
     const there = new Map(
       (await groups.offsets(group).catch(needingRead)).map((one) => [`${one.topic}/${one.partition}`, one.offset]),
     )
-    // An offset that only follows the source is older than what that has now, also if it is higher. But there it may have expired.
+    // Skip offsets that were only copied from the source: the source's own offset is newer, even if it is lower. Copy
+    // them back only if they have expired there.
     const own = all.filter((one) => !here.follows(one) || !there.has(`${names.get(one.topic)}/${one.partition}`))
     const left: string[] = []
     const beyond: string[] = []
@@ -211,9 +218,9 @@ class Failback implements FailbackResult {
       if (common === undefined) left.push(topicPartition)
       else if (wanted > common && !this.stuck.has(topicPartition)) beyond.push(topicPartition)
       const topic = names.get(name) ?? name
-      // Above the common records the group would skip others of the source.
+      // Cap the offset where the two logs stop agreeing, or the group would skip different records at the source.
       const offset = Math.min(wanted, common ?? -1)
-      // Since an earlier call the group may have advanced at the source.
+      // Never move an offset back, because the group may have advanced at the source since an earlier failback.
       return offset > (there.get(`${topic}/${partition}`) ?? -1) ? [{ topic, partition, offset, metadata }] : []
     })
     if (offsets.length > 0) await groups.alterOffsets(group, offsets)

@@ -8,11 +8,14 @@ const OLDEST_KAFKA = '2.8'
 /** The settings of each running broker, by its id. */
 export type BrokerSettings = ReadonlyMap<number, ReadonlyMap<string, string>>
 
-/** Brokers that have `migration.source.config` report it; without a value if the source has not responded to them. */
+/**
+ * The setting in which brokers with `migration.source.config` report the source's cluster ID. It has no value until the
+ * source responds.
+ */
 export const SOURCE_OF_BROKER = 'migration.source.cluster.id'
 export const SAME_CLUSTER = 'Point --from and migration.source.config at the same cluster.'
 
-/** Enough for a broker that runs. */
+/** A running broker responds well within this timeout. */
 const RESPONSE_MS = 5_000
 
 /** Throws `MillraceError` if the source is too old to report its cluster id. */
@@ -33,13 +36,16 @@ export function isUnsupported(error: unknown): boolean {
   return error instanceof KafkaError && error.code === ErrorCode.UNSUPPORTED_VERSION
 }
 
-/** Why a copy does not belong to this source; null if it does, or if the version that created it stored no cluster id. */
+/**
+ * Returns an error message if a mirror topic comes from a different cluster. Returns null if the IDs match, or if none
+ * was stored.
+ */
 export function otherCluster({ sourceClusterId }: MovedTopic, clusterId: string): string | null {
   if (sourceClusterId === null || sourceClusterId === clusterId) return null
   return `it is a copy from cluster ${sourceClusterId}, but --from names cluster ${clusterId}`
 }
 
-/** Leaves out the brokers that do not respond. */
+/** Reads the settings of each broker, omitting brokers that do not respond. */
 export async function brokerSettings({ admin }: Client): Promise<BrokerSettings> {
   const { brokers } = await admin.describeCluster()
   const found = await Promise.all(
@@ -55,7 +61,7 @@ export async function brokerSettings({ admin }: Client): Promise<BrokerSettings>
   return new Map(found.flat())
 }
 
-/** Names a broker that would copy from another cluster than this one; null if there is none. */
+/** Names a broker that is configured with a different source cluster, or returns null. */
 export function otherSource(brokers: BrokerSettings, clusterId: string): string | null {
   for (const [id, settings] of brokers) {
     const theirs = settings.get(SOURCE_OF_BROKER) ?? clusterId
@@ -65,7 +71,7 @@ export function otherSource(brokers: BrokerSettings, clusterId: string): string 
   return null
 }
 
-/** Whether a controller of an earlier version, which does not know this setting, has rejected it. That happens during a rolling upgrade. */
+/** Whether a controller has rejected a setting as unknown, which an earlier release can do during a rolling upgrade. */
 export function isUnknownSetting(error: unknown, name: string): boolean {
   return error instanceof Error && error.message.includes(`unknown topic setting "${name}"`)
 }

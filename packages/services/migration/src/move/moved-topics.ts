@@ -3,18 +3,21 @@ import { type Client, type ConfigEntry, KafkaError, type TopicMetadata } from '@
 import { mirrorOrigin, mirrorSource } from '@millrace/settings'
 import { outcomes } from '../clusters.ts'
 
-/** A topic of this cluster that copies one of another cluster, or did so until it was promoted. */
+/** A mirror topic in this cluster, which may already have been promoted. */
 export interface MovedTopic {
   readonly name: string
   readonly topicId: string
   readonly source: string
   /** The id of the topic at the source. */
   readonly sourceId: string
-  /** The id of the source. Null if the version that created the copy did not store it. */
+  /** The source's cluster ID, or null if the release that created the mirror did not store it. */
   readonly sourceClusterId: string | null
   readonly partitions: number
   readonly isPromoted: boolean
-  /** For each partition the offset below which all records came from the source. Null before the promotion, and where that has not stored it. */
+  /**
+   * For each partition, the offset below which all records came from the source. Null before the promotion, or if it
+   * was not stored.
+   */
   readonly promotedAt: readonly (number | null)[]
   readonly isCompacted: boolean
   readonly maxBatchBytes: number
@@ -30,7 +33,10 @@ export const PROMOTED_OFFSETS = 'mirror.promoted.offsets'
 const CHUNK_SIZE = 500
 const MAX_VALUE_LENGTH = 0x7fff
 
-/** Millrace lists schedule topics and retry topics as internal, but they have records of applications. */
+/**
+ * Whether a topic can be mirrored. Schedule and retry topics can, even though Millrace lists them as internal, because
+ * they hold application records.
+ */
 export function isCopyable({ name, internal }: TopicMetadata): boolean {
   return !internal || isDeliveryTopic(name)
 }
@@ -57,7 +63,10 @@ export async function movedTopics(client: Client): Promise<readonly MovedTopic[]
   })
 }
 
-/** The value of `mirror.promoted.offsets`. It is empty if they do not fit, which takes thousands of partitions. */
+/**
+ * Formats the value of `mirror.promoted.offsets`. It is left empty if it would be too long, which takes thousands of
+ * partitions.
+ */
 export function offsetsText(offsets: readonly (number | null)[]): string {
   const text = offsets.join(',')
   return text.length <= MAX_VALUE_LENGTH ? text : ''
@@ -72,7 +81,7 @@ function parseOffsets(text: string, partitions: number): readonly (number | null
   )
 }
 
-/** Leaves out the topics that were deleted since they were listed. */
+/** Adds each topic's settings, omitting topics that were deleted since they were listed. */
 export async function withSettings(
   { admin }: Client,
   topics: readonly TopicMetadata[],

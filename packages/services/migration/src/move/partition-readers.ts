@@ -25,17 +25,20 @@ export interface StoredRecord extends BatchRecord {
   readonly producerId: number
 }
 
-/** For so long the commands watch whether a producer still writes. */
+/** How long the commands watch a topic to detect a producer that is still writing. */
 export const QUIET_MS = 3_000
-/** After this many responses without batches, compaction has removed the last ones. */
+/** After this many empty responses, the last batches are assumed to have been compacted away. */
 const EMPTY_READS = 5
-/** Without compaction they are only late, as from remote storage. Each response takes half a second. */
+/**
+ * The limit on empty responses for an uncompacted topic, whose batches can only be delayed, as by remote storage. Each
+ * response takes half a second.
+ */
 const LATE_READS = 60
-/** Enough for the election of a leader after its broker has died. */
+/** Enough retries to outlast a leader election after a broker failure. */
 const FAILED_READS = 60
 const PAUSE_MS = 250
 
-/** Reads the partitions of copies and of their sources as they are stored. */
+/** Reads raw batches from mirror partitions and their sources. */
 export class PartitionReaders implements Disposable {
   private readonly theirs: BatchReader
   private readonly ours: BatchReader
@@ -57,7 +60,10 @@ export class PartitionReaders implements Disposable {
     return new PartitionReader(this.ours, { ...targetPartition(moved), topicId, isCompacted }, this.sleep)
   }
 
-  /** Whether both sides have the same record before `end`, as far as they still have it. Logs that have diverged never converge. */
+  /**
+   * Whether both sides have the same record just before `end`, if both still have it. One record suffices, because
+   * diverged logs never converge.
+   */
   async agreeBefore(moved: MovedPartition, end: number): Promise<boolean> {
     if (end === 0) return true
     const [theirs, ours] = await Promise.all([this.source(moved).recordAt(end - 1), this.own(moved).recordAt(end - 1)])
@@ -79,7 +85,7 @@ export class PartitionReaders implements Disposable {
   }
 }
 
-/** A partition on one of the two sides. */
+/** Reads one partition, at the source or in this cluster. */
 export class PartitionReader {
   private readonly reader: BatchReader
   private readonly topicPartition: TopicPartition & Pick<MovedTopic, 'topicId' | 'isCompacted'>
@@ -91,7 +97,7 @@ export class PartitionReader {
     this.sleep = sleep
   }
 
-  /** All batches with records from the one that has `start` to the last that begins below `end`. Throws if they do not come. */
+  /** Yields the non-empty batches that overlap the offsets [start, end). Throws if they cannot be fetched. */
   async *batches(start: number, end: number): AsyncGenerator<Uint8Array, void, undefined> {
     const { topic, partition, isCompacted } = this.topicPartition
     let next = start
@@ -113,7 +119,7 @@ export class PartitionReader {
     }
   }
 
-  /** Null if the offset has no record; `deleted` if the log begins after it. */
+  /** Returns the record at an offset, null if there is none, or `deleted` if the offset is before the log start. */
   async recordAt(offset: number): Promise<StoredRecord | 'deleted' | null> {
     try {
       for await (const batch of this.batches(offset, offset + 1)) {
@@ -132,7 +138,7 @@ export class PartitionReader {
       try {
         return await this.reader.read({ ...this.topicPartition, offset })
       } catch (error) {
-        // The reader has already waited for minutes when it gives up on a quota.
+        // Do not retry a quota error, because the reader has already waited for minutes.
         const isTemporary =
           !(error instanceof KafkaError) || (error.retriable && error.code !== ErrorCode.THROTTLING_QUOTA_EXCEEDED)
         if (!isTemporary || tries >= FAILED_READS) throw error
@@ -148,7 +154,7 @@ export function storedRecords(batch: Uint8Array): readonly StoredRecord[] {
 }
 
 export function isSameRecord(theirs: StoredRecord, ours: StoredRecord, { isPromoted }: MovedTopic): boolean {
-  // Such a source gives a time of its own to the records that go back to it.
+  // A source that uses log append time assigns new timestamps to the records that are copied back.
   const hasOwnTime = isPromoted && theirs.hasBrokerTime
   return (
     theirs.offset === ours.offset &&

@@ -22,7 +22,10 @@ import { checkSourceSchedulers, findUncopied } from './schedulers.ts'
 import { groupProgress } from './status.ts'
 
 export interface PromoteOptions {
-  /** The names of topics here; none for all that are still copied. Their schedules and the retry topics of their groups are included. */
+  /**
+   * The local topics to promote, or an empty list for all mirrors. Related schedule and retry topics are included
+   * automatically.
+   */
   readonly topics: readonly string[]
   /** Only reports what blocks the promotion. */
   readonly isDryRun?: boolean
@@ -42,22 +45,23 @@ export interface Promotion {
   readonly groups: readonly string[]
   /** What has failed without preventing the promotion, such as the copy of quotas; null if nothing has. */
   readonly note: string | null
-  /** The topics are promoted, but the command must be rerun: `note` says why. */
+  /** Set if the topics were promoted but the command must be run again. `note` says why. */
   readonly isUnfinished?: true
 }
 
 const NOTHING: Promotion = { problems: [], promoted: [], groups: [], note: null }
 const OVERRIDE = 'If you manage ACLs and quotas on this cluster yourself, promote with --ignore-acl-errors.'
-/** Topics in one request. */
+/** The maximum number of topics per request. */
 const CHUNK_SIZE = 2_000
 
-/** Promotes the copies, so that clients can write, if nothing is missing here. Idempotent. */
+/** Makes mirror topics writable, provided that they are fully caught up. Idempotent. */
 export async function promote(source: Client, target: Client, options: PromoteOptions): Promise<Promotion> {
   const all = await selectTopics(target, options.topics, source)
   const topics = all.filter(({ isPromoted }) => !isPromoted)
   const done = topics.length === 0 ? NOTHING : await promoteCopies({ source, target, topics }, options)
   if (done.problems.length > 0 || options.isDryRun === true) return done
-  // The source has no open transaction. One is open here if the source had removed its records and its marker before that was copied.
+  // The source has no open transaction by now. The mirror can still have one, if the source removed its records and
+  // marker before the marker was copied.
   return abortCopiedTransactions(target, all).then(
     () => done,
     ({ message }: Error) => {
@@ -75,14 +79,14 @@ async function promoteCopies(move: Move, options: PromoteOptions): Promise<Promo
   const { quietMs = QUIET_MS, sleep: wait = sleep, isDryRun = false, ignoresAclErrors = false } = options
   const { source, target, topics } = move
   const first = await readEnds(source, target, topics)
-  // Settings and offsets of a wrong source must not get here.
+  // Stop before copying settings and offsets from what may be the wrong source.
   if (first.orphans.size > 0) return { ...NOTHING, problems: orphanProblems(first) }
   const names = new Map<string, string[]>()
   for (const { source: name, name: copy } of topics) names.set(name, [...(names.get(name) ?? []), copy])
   const clusters = { source, target, topics: names }
-  // Before the quiet period, in which a scheduler that was just stopped ends its transaction.
+  // Check this before the quiet period, which gives a scheduler that was just stopped time to end its transaction.
   const schedulers = await checkSourceSchedulers(source, topics)
-  // Producers wait, so new partitions of the source are not left to the next poll of the brokers.
+  // Copy new partitions now instead of waiting for the brokers' next poll, because producers are stopped meanwhile.
   const [refused] = await Promise.all([isDryRun ? tryRest(move) : copyRest(clusters), wait(quietMs)])
   const problems = [
     ...schedulers.problems,
@@ -96,11 +100,12 @@ async function promoteCopies(move: Move, options: PromoteOptions): Promise<Promo
     const { blocking, note } = classifyProblems(await checkAccess(clusters), ignoresAclErrors)
     return { ...NOTHING, problems: [...problems, ...blocking], note: joinNotes(skipped, note) }
   }
-  // After the checks, which a wrong source fails unless its topics are empty: its ACLs would stay here for ever.
+  // Copy ACLs only after the checks, which catch a wrong source unless its topics are empty. ACLs from a wrong source
+  // would stay here forever.
   const { blocking, note } = classifyProblems((await copyAccess(clusters)).problems, ignoresAclErrors)
   if (blocking.length > 0) return { ...NOTHING, problems: blocking, note }
   const { copied, failed } = await copyLastOffsets(clusters)
-  // Many groups take long, and a producer may have written meanwhile.
+  // Check the ends again, because copying many groups is slow and a producer may have written meanwhile.
   const last = await readEnds(source, target, topics)
   const late = [...failed.map(({ group, problem }) => `group ${group}: ${problem}`), ...endProblems(first, last)]
   late.push(...(await findUncopied(source, target, topics)))
@@ -109,7 +114,10 @@ async function promoteCopies(move: Move, options: PromoteOptions): Promise<Promo
   return { problems: [], promoted: topics.map(({ name }) => name), groups: copied, note: joinNotes(skipped, note) }
 }
 
-/** Nothing copies ACLs and quotas after the last promotion. */
+/**
+ * Splits access problems into blocking ones and a note. They matter because ACLs and quotas are no longer copied after
+ * the last promotion.
+ */
 function classifyProblems(
   problems: readonly AccessProblem[],
   ignoresAclErrors: boolean,
@@ -120,15 +128,19 @@ function classifyProblems(
   return { blocking, note: blocking.length > 0 ? OVERRIDE : others.length > 0 ? others.join('; ') : null }
 }
 
-/** Settings and partitions; returns what was rejected. A topic whose settings are rejected might delete what the source has kept. */
+/**
+ * Copies settings and partition counts, and returns what was rejected. With the wrong settings, a topic might delete
+ * records that the source kept.
+ */
 async function copyRest(clusters: Clusters): Promise<readonly string[]> {
   const problems = await copySettings(clusters)
-  // A broker may be about to write offsets that it has read long ago. After this renewal, only those that were read since the command began can be written.
+  // Renew the offsets to fence a broker that is about to write stale ones. Afterwards, only offsets read since this
+  // command began can be written.
   await copyOffsets(clusters, true)
   return problems
 }
 
-/** What a dry run can find out instead, by only reading. */
+/** The read-only counterpart of `copyRest`, for a dry run. */
 async function tryRest({ source, target, topics }: Move): Promise<readonly string[]> {
   const groups = await groupProgress(source, target, topics)
   const resources = topics.map((topic) => ({ type: 'topic' as const, name: topic.source }))
@@ -139,12 +151,16 @@ async function tryRest({ source, target, topics }: Move): Promise<readonly strin
   ]
 }
 
-/** The same when the source is lost: what it had not sent is missing, and the transactions that are open in the copies are aborted. */
+/**
+ * Promotes mirror topics when the source is lost. Records that were not copied are missing, and open transactions are
+ * aborted.
+ */
 export async function promoteWithoutSource(target: Client, names: readonly string[]): Promise<readonly string[]> {
   const topicPartitions = partitionsOf((await selectTopics(target, names)).filter(({ isPromoted }) => !isPromoted))
-  // Records above the high watermark came from the source, too.
+  // Use the log end offset, because records above the high watermark came from the source too.
   const offsets = await target.admin.partitionOffsets(topicPartitions.map(targetPartition), 'log-end')
-  // Again, because the ends of a topic that another command has promoted meanwhile may be behind records of clients.
+  // Select the topics again. If another command has promoted one meanwhile, its end offsets may already include client
+  // records.
   const topics = await selectTopics(target, names)
   const copied = topics.filter(({ isPromoted }) => !isPromoted)
   await markPromoted(
@@ -156,14 +172,20 @@ export async function promoteWithoutSource(target: Client, names: readonly strin
   return copied.map(({ name }) => name)
 }
 
-/** Also for topics that an earlier call has promoted, because that may have been interrupted. Transactions of local clients are not affected. */
+/**
+ * Aborts the open mirrored transactions, but not those of local clients. Topics promoted earlier are included, in case
+ * that call was interrupted.
+ */
 async function abortCopiedTransactions({ admin }: Client, topics: readonly MovedTopic[]): Promise<void> {
   const open = await admin.transactions.openIn(partitionsOf(topics).map(targetPartition))
   const left = open.filter(({ producerId }) => producerId >= MIRRORED_PRODUCER_ID_BASE)
   if (left.length > 0) await admin.transactions.abort(left)
 }
 
-/** Only the source knows its share groups, so it decides about retry topics unless it is lost. */
+/**
+ * Selects the topics to promote, with their related topics. Retry topics are determined from the source if it is
+ * available, because only it knows its share groups.
+ */
 async function selectTopics(target: Client, names: readonly string[], source?: Client): Promise<readonly MovedTopic[]> {
   const all = await movedTopics(target)
   if (names.length === 0) return all
@@ -171,7 +193,9 @@ async function selectTopics(target: Client, names: readonly string[], source?: C
   return source === undefined ? withRelated(target, topics) : withRelated(source, topics, (topic) => topic.source)
 }
 
-/** The offsets are stored in the same change, so no crash leaves a promoted topic without them. */
+/**
+ * Marks topics as promoted, and stores their end offsets in the same change, so that a crash cannot separate the two.
+ */
 async function markPromoted(
   { admin }: Client,
   topics: readonly MovedTopic[],
@@ -207,14 +231,14 @@ async function findBlockers({ source, target, topics }: Move, first: Ends, wait:
   const starts = await source.admin.partitionOffsets(ends.map(sourcePartition), 'earliest')
   const ownStarts = await target.admin.partitionOffsets(ends.map(targetPartition), 'earliest')
   using readers = new PartitionReaders(source, target, wait)
-  // A source that has lost records may have got as many new ones.
+  // Equal end offsets are not enough, because a source that lost records may have received as many new ones.
   const agree = await Promise.all(ends.map((now) => readers.agreeBefore(now, Math.min(now.own ?? 0, now.source ?? 0))))
   return ends.flatMap((now, at) => {
     if (agree[at] === false)
       return [
         `${movedPartitionName(now)}: the source has other records than the copy: delete the copy, and start again`,
       ]
-    // After the promotion they would be here for ever.
+    // Wait until the source's deletions are mirrored. After the promotion, those records would stay here forever.
     const hasDeleted = (ownStarts[at] ?? 0) < (starts[at] ?? 0)
     return hasDeleted
       ? [`${movedPartitionName(now)}: records that the source has deleted are still here; try again in a second`]
@@ -222,7 +246,10 @@ async function findBlockers({ source, target, topics }: Move, first: Ends, wait:
   })
 }
 
-/** What has changed between two polls, or is missing. Without `stable`, transactions are not looked at. */
+/**
+ * Reports partitions that changed between two polls, or are missing records. Open transactions are checked only if
+ * `stable` is given.
+ */
 function endProblems(before: Ends, after: Ends, stable: readonly (number | null)[] = []): readonly string[] {
   const seen = new Map(before.ends.map((one) => [movedPartitionName(one), one.source]))
   const problems = after.ends.flatMap((now, at) =>
@@ -242,7 +269,7 @@ function orphanProblems({ orphans }: Ends): readonly string[] {
 function partitionProblems(now: PartitionEnds, before: number | null, stable: number | null): readonly string[] {
   const { source, own } = now
   const name = movedPartitionName(now)
-  // Without the first poll nobody knows whether a producer still writes.
+  // The first poll needs a result too, or a producer that is still writing could not be detected.
   if (source === null || before === null || stable === null) return [`${name} has no leader at the source`]
   if (own === null) return [`${name} has no leader here, or was not created yet`]
   if (source > before) return [`${name}: a producer still writes to the source`]

@@ -1,10 +1,13 @@
-// Companions move with the topic or the group that they belong to.
+// Finds companion topics, such as schedule and retry topics, which migrate with the topic or group that they belong to.
 import { companionFor, isRetryTopic, ownerOf } from '@millrace/base'
 import { type Client, retryTopic } from '@millrace/client'
 import { outcomes } from '../clusters.ts'
 import { copyableGroups, findShareGroups } from '../follow/groups.ts'
 
-/** The name of a topic's copy. A retry topic gets no prefix, because its group gets none. */
+/**
+ * Returns the name of a topic's mirror. Retry topics are not prefixed, because they are named after groups, which keep
+ * their names.
+ */
 export function copyName(name: string, prefix: string): string {
   const parent = ownerOf(name)
   if (parent !== null) return companionFor(name, copyName(parent, prefix))
@@ -36,8 +39,8 @@ interface Named {
 }
 
 /**
- * The chosen topics, and those of `all` that must move with them. `client` is the cluster whose groups decide about retry topics, and `nameThere` returns the
- * name of a topic in it.
+ * Returns the chosen topics, plus those in `all` that must migrate with them. The groups of `client`'s cluster
+ * determine the retry topics, and `nameThere` returns a topic's name in that cluster.
  */
 export async function withRelated<T extends Named>(
   client: Client,
@@ -57,7 +60,10 @@ export interface TopicPair {
   readonly counterpart: string
 }
 
-/** Those of `names` whose parent is a key of `topics`, which has the counterparts of each parent. */
+/**
+ * Returns the topics in `names` whose parent topic is in `topics`, a map from each parent to its counterparts in the
+ * other cluster.
+ */
 export function childTopics(
   names: readonly string[],
   topics: ReadonlyMap<string, readonly string[]>,
@@ -67,7 +73,7 @@ export function childTopics(
   )
 }
 
-/** The topics of this cluster that belong to the keys of `topics`, or to the groups that read those. */
+/** Returns the companion topics in this cluster of the given topics, and of the groups that read them. */
 export async function relatedPairs(
   client: Client,
   topics: ReadonlyMap<string, readonly string[]>,

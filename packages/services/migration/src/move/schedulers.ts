@@ -1,5 +1,5 @@
-// A record that waits in a schedule must be delivered by exactly one cluster. The nodes deliver nothing while a topic or its schedule is a mirror. These
-// checks cover the other side.
+// A scheduled record must be delivered by exactly one cluster. The nodes never deliver while a topic or its schedule is
+// a mirror. These checks make sure that the other cluster has stopped before that changes.
 import { isRetryTopic, ownerOf, scheduleTarget } from '@millrace/base'
 import { type Client, retryTopic } from '@millrace/client'
 import { parseBoolean } from '@millrace/settings'
@@ -11,7 +11,10 @@ import { hasMembers } from './status.ts'
 const ENABLE = 'scheduler.enable'
 /** The group of `millrace scheduler`. It does not show which topics its members serve. */
 const SCHEDULER_GROUP = 'millrace-scheduler'
-/** A longer schedule is assumed to have waiting records, because producers wait while it is read. */
+/**
+ * A longer schedule is assumed to have waiting records instead of being read in full, because producers are stopped
+ * during this check.
+ */
 const MAX_READ_RECORDS = 200_000
 
 /** The command that stops or starts the delivery to a topic of a Millrace cluster. */
@@ -41,7 +44,7 @@ export async function checkSourceSchedulers(
   return { problems, note: unknown.length === 0 ? null : note }
 }
 
-/** The retries that such a group schedules at the source after the promotion would be lost. */
+/** Finds groups that can still schedule retries at the source. Those retries would be lost after the promotion. */
 async function findRetryingGroups({ admin }: Client, topics: readonly MovedTopic[]): Promise<readonly string[]> {
   const names = new Set(topics.map(({ source }) => source).filter(isRetryTopic))
   if (names.size === 0) return []
@@ -50,7 +53,10 @@ async function findRetryingGroups({ admin }: Client, topics: readonly MovedTopic
     .map(({ groupId }) => `group ${groupId} has delayed retries, and still has members at the source: stop them`)
 }
 
-/** A retry has the name of its topic at the source, so its group would not recognize it as a record of a copy with a prefix. */
+/**
+ * Finds pending retries that a topic prefix would break. A retry stores its topic's source name, which the group would
+ * not recognize here.
+ */
 async function findRenamedRetries(source: Client, topics: readonly MovedTopic[]): Promise<readonly string[]> {
   if (topics.every((topic) => topic.name === topic.source)) return []
   const problems: string[] = []
@@ -91,7 +97,10 @@ export async function findUncopied(
   return problems
 }
 
-/** Neither side may deliver while the records of a schedule go back: the source would act on a part of them. */
+/**
+ * Checks that neither cluster is delivering scheduled records during a failback. The source would otherwise act on a
+ * partly copied schedule.
+ */
 export async function checkFailback(
   source: Client,
   target: Client,
@@ -112,7 +121,10 @@ export async function checkFailback(
   return problems
 }
 
-/** What a failback has left undone about scheduled records. `incomplete` has the names of the topics that did not go back completely. */
+/**
+ * Returns what the operator must still do about scheduled records after a failback. `incomplete` names the topics that
+ * were not fully copied back.
+ */
 export async function failbackAdvice(
   target: Client,
   topics: readonly MovedTopic[],
@@ -134,13 +146,17 @@ export async function failbackAdvice(
   return problems
 }
 
-/** Who delivers: the nodes of Millrace, or `millrace scheduler`. Apache Kafka shows such a process only while it is connected. */
+/**
+ * What delivers a topic's scheduled records: Millrace's nodes, or a `millrace scheduler` process. Apache Kafka reveals
+ * such a process only while it is connected.
+ */
 type SchedulerState = 'nodes' | 'process' | 'stopped' | 'unknown'
 
 async function schedulerState({ admin }: Client, schedule: string): Promise<SchedulerState> {
   const setting = toValueMap(await admin.topicConfigs(scheduleTarget(schedule) as string)).get(ENABLE)
   if (setting !== undefined) return parseBoolean(setting) ? 'nodes' : 'stopped'
-  // Millrace reports the setting only if it is set, but only Millrace marks a schedule as internal.
+  // Millrace omits the setting unless it is overridden. It can still be recognized, because only Millrace marks
+  // schedule topics as internal.
   if ((await admin.describeTopic(schedule)).internal) return 'nodes'
   const groups = await admin.groups.list()
   return groups.some((group) => group.groupId === SCHEDULER_GROUP && hasMembers(group)) ? 'process' : 'unknown'

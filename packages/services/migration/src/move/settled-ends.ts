@@ -3,23 +3,26 @@ import type { Client } from '@millrace/client'
 import { targetPartition, partitionsOf } from './ends.ts'
 import type { MovedTopic } from './moved-topics.ts'
 
-/** Where the partitions of a copy end here; null without a leader. */
+/** The end offsets of a mirror topic's partitions, null where there is no leader. */
 export interface CopyEnds {
-  /** The high watermarks: all records below them stay, but those of open transactions are aborted. */
+  /** The high watermarks. All records below them survive a promotion, but open transactions are aborted. */
   readonly ends: readonly (number | null)[]
-  /** The ends of the leaders' logs. Records from the high watermark on appear when they are replicated, and may be lost with their leader. */
+  /**
+   * The leaders' log end offsets. Records above the high watermark become visible once replicated, but can be lost if
+   * their leader fails.
+   */
   readonly logEnds: readonly (number | null)[]
-  /** The last stable offsets, if one differs from `ends`: a transaction is open from there on, which a promotion aborts. */
+  /** The last stable offsets, present only if a transaction is open. A promotion would abort it. */
   readonly stableEnds?: readonly (number | null)[]
-  /** Every partition has a leader, and its two ends are the same. */
+  /** Whether every partition has a leader, and its high watermark has reached its log end. */
   readonly isSettled: boolean
 }
 
-/** Enough for a broker that has failed to leave the in-sync replicas. */
+/** Long enough for a failed broker to leave the ISR. */
 const CONVERGE_TIMEOUT_MS = 30_000
 const POLL_MS = 250
 
-/** The ends of these copies, in their order, as soon as all are settled or on timeout. */
+/** Returns each mirror topic's end offsets, once all are settled or the timeout expires. */
 export async function settledEnds(
   target: Client,
   topics: readonly MovedTopic[],
@@ -35,7 +38,7 @@ export async function settledEnds(
 
 async function copyEnds({ admin }: Client, topics: readonly MovedTopic[]): Promise<readonly CopyEnds[]> {
   const topicPartitions = partitionsOf(topics).map(targetPartition)
-  // In this order, so that a record that comes in between does not go unnoticed.
+  // Read the high watermarks before the log ends, so that a record that arrives in between is noticed.
   const watermarks = [...(await admin.partitionOffsets(topicPartitions, 'latest'))]
   const lastStable = [...(await admin.partitionOffsets(topicPartitions, 'last-stable'))]
   const ofLogs = [...(await admin.partitionOffsets(topicPartitions, 'log-end'))]

@@ -9,32 +9,38 @@ import { type MovedTopic, movedTopics, SOURCE_CLUSTER, type TopicWithSettings, t
 import { copyName } from './related-topics.ts'
 
 export interface StartOptions {
-  /** Names or patterns such as `orders*`; none for all topics. */
+  /** Topic names or patterns such as `orders*`, or an empty list for all topics. */
   readonly topics: readonly string[]
-  /** Is put before the names here. */
+  /** A prefix for the names of the mirror topics. */
   readonly prefix?: string
 }
 
-/** What became of the topics, by their names here. */
+/** The outcome for each topic, by its name in this cluster. */
 export interface StartResult {
   readonly created: readonly string[]
-  /** They are copied already, or were promoted. */
+  /** The topics that were already mirrored or promoted. */
   readonly known: readonly string[]
   readonly refused: readonly { readonly topic: string; readonly problem: string }[]
-  /** Topics of the source whose names begin with `__` or `_confluent`, and that were not asked for by such a name. Missing if there are none. */
+  /**
+   * The source topics that were skipped because their names start with `__` or `_confluent` and no pattern does.
+   * Undefined if there are none.
+   */
   readonly leftOut?: readonly string[]
 }
 
-/** More producer ids than a cluster ever allocates. */
+/** The size of the producer ID range reserved for each cluster, far more than it will ever allocate. */
 const IDS_OF_A_CLUSTER = 2 ** 40
-/** The assumed first producer id of a source that does not report it. Each migration raises it by one cluster's range, and none has had this many migrations. */
+/**
+ * The first producer ID assumed for a source that does not report it. Each migration adds one range, so this is safe
+ * for up to 32 earlier migrations.
+ */
 const DEFAULT_FIRST_ID = 32 * IDS_OF_A_CLUSTER
 const TAKEN =
   'there is another topic with this name, or a copy of one that was deleted at the source: delete it, or give the copies a prefix'
 const RETRIES_TAKEN =
   'a group of this cluster uses this retry topic: delete it, or let the retries at the source finish before the promotion'
 const UNKNOWN = 'the source has no such topic, or it holds the state of its brokers'
-/** Topics in one request. */
+/** The maximum number of topics per request. */
 const CHUNK_SIZE = 200
 
 /** Creates a copy for each topic. The brokers then begin to copy records, ACLs and quotas. Idempotent: existing copies stay. Throws if the brokers copy from another cluster. */
@@ -53,7 +59,8 @@ export async function startMove(
   if (missing.length > 0) await raiseProducerIds(source, target)
   const failures = await createWithParents(target, { all, missing }, clusterId)
   const created = new Set(missing.map(({ name }) => name).filter((name) => !failures.has(name)))
-  // Only now: a second command may have created a copy meanwhile, or this one with a request whose response was lost.
+  // List the mirrors only after creating them. A concurrent command, or a request whose response was lost, may have
+  // created some.
   const copies = new Map((await movedTopics(target)).map((one) => [one.name, one]))
   const known: string[] = []
   const refused = unknown.map((topic) => ({ topic, problem: denied.get(topic) ?? UNKNOWN }))
@@ -67,7 +74,8 @@ export async function startMove(
 
 export function isCopyOf(copy: MovedTopic | undefined, topic: TopicWithSettings, clusterId: string): boolean {
   if (copy?.source !== topic.name || otherCluster(copy, clusterId) !== null) return false
-  // Topics get their ids when the source raises its inter.broker.protocol.version to 2.8.
+  // A mirror without a source ID still matches: source topics receive IDs only when `inter.broker.protocol.version` is
+  // raised to 2.8.
   return copy.sourceId === topic.topicId || copy.sourceId === ZERO_UUID
 }
 
@@ -77,7 +85,10 @@ export interface NewCopy {
   readonly name: string
 }
 
-/** A schedule is created only beside the copy of its target. Another topic with that name must not get its records. */
+/**
+ * Creates the missing mirrors. A schedule topic is mirrored only if its target is, so that its records cannot be
+ * delivered to an unrelated topic with that name.
+ */
 async function createWithParents(
   target: Client,
   { all, missing }: { readonly all: readonly NewCopy[]; readonly missing: readonly NewCopy[] },
@@ -104,14 +115,14 @@ async function createWithParents(
   ])
 }
 
-/** Returns why copies were not created, by their names. */
+/** Creates mirror topics, and returns the errors by topic name. */
 export async function createCopies(
   target: Client,
   topics: readonly NewCopy[],
   clusterId: string | null,
 ): Promise<ReadonlyMap<string, Error>> {
   const { admin } = target
-  // A broker that is down at this moment must not cost the copies a replica for ever.
+  // Count fenced brokers too, so that a broker that is briefly down does not lower the replication factor permanently.
   const { brokers } = await admin.describeCluster({ includeFenced: true })
   const failures = new Map<string, Error>()
   for (let from = 0; from < topics.length; from += CHUNK_SIZE) {
@@ -145,7 +156,10 @@ export function maxReplicas(topics: readonly TopicWithSettings[]): number {
   return topics.flatMap(({ partitions }) => partitions).reduce((max, one) => Math.max(max, one.replicas.length), 1)
 }
 
-/** A producer that moves without a restart keeps its id. So the ids of this cluster must begin above those that the source may give. */
+/**
+ * Makes this cluster's producer IDs start above the source's range, because a producer that moves here without a
+ * restart keeps its ID.
+ */
 async function raiseProducerIds(source: Client, target: Client): Promise<void> {
   // Managed services refuse to show the settings of their brokers.
   const [theirs, own] = await Promise.all([

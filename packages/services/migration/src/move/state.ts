@@ -6,35 +6,35 @@ import type { GroupProgress, TopicProgress } from './status.ts'
 /** What a node returns at `/migration`. */
 export interface NodeCopies {
   readonly node: number
-  /** Why this node does not copy what it should, or cannot follow groups and settings; null if nothing is wrong. */
+  /** The reason why this node is failing to copy records, groups or settings, or null. */
   readonly problem: string | null
   /** The partitions that this node leads and copies. */
   readonly copies: readonly CopyStatus[]
 }
 
-/** How far the copy of a topic is. */
+/** The progress of a mirror topic. */
 export interface CopyState extends Pick<MovedTopic, 'name' | 'source' | 'partitions'> {
-  /** `unknown`: neither the source nor the leaders report how many records are missing. */
+  /** The mirror's state. It is `unknown` if neither the source nor the leaders report how many records are missing. */
   readonly state: CopyStatus['state'] | 'promoted' | 'unknown'
   readonly missing: number | null
-  /** How long ago the copy had all that the source had; null unless all leaders report it. */
+  /** The time since the mirror was last caught up, or null unless all leaders report it. */
   readonly behindMs: number | null
-  /** Those of stopped partitions come first. */
+  /** The current problems, starting with those of stopped partitions. */
   readonly problems: readonly string[]
-  /** What the source removed before it was copied. The copy continues. */
+  /** Warnings about records that the source removed before they were copied. Copying continues regardless. */
   readonly warnings: readonly string[]
 }
 
 /** The state of all copies. */
 export interface MigrationState {
   readonly copies: readonly CopyState[]
-  /** Null if the source was not asked. */
+  /** The progress of each group, or null if the source was not queried. */
   readonly groups: readonly GroupProgress[] | null
-  /** Those of the source and of whole nodes. */
+  /** The problems that affect the source or a whole node. */
   readonly problems: readonly string[]
 }
 
-/** It has `missing` and `problems` if it was compared with the source. */
+/** A mirror topic. `missing` and `problems` are present only if it was compared with the source. */
 type Topic = Pick<MovedTopic, 'name' | 'source' | 'partitions' | 'isPromoted'> & Partial<TopicProgress>
 
 /** Combines what the nodes return at `/migration`: null for no response, and `{}` from a node that is starting. */
@@ -54,7 +54,10 @@ export function migrationState(
   }
 }
 
-/** One report for each partition, stopped ones first. For a moment the former leader reports a partition, too, with fewer records. */
+/**
+ * Keeps one report per partition, stopped partitions first. After a leader change, the former leader briefly reports it
+ * too, so the highest end offset wins.
+ */
 function latestReports(reported: readonly CopyStatus[]): readonly CopyStatus[] {
   const latest = new Map(reported.toSorted((a, b) => a.endOffset - b.endOffset).map((one) => [one.partition, one]))
   return [...latest.values()].toSorted(
@@ -76,7 +79,7 @@ function copyState(topic: Topic, led: readonly CopyStatus[]): CopyState {
   const found = { ...copy, missing, behindMs, problems }
   if (led[0]?.state === 'stopped') return { ...found, state: 'stopped' }
   if (missing === null) return { ...found, state: 'unknown' }
-  // While producers write, some records are always in flight.
+  // Also accept the leaders' view, because `missing` never reaches 0 while producers are writing.
   const isInStep = topic.missing === 0 || (led.length >= partitions && led.every(({ state }) => state === 'in step'))
   return { ...found, state: isInStep && problems.length === 0 ? 'in step' : 'copying' }
 }
@@ -89,7 +92,7 @@ export function listProblems({ copies, groups, problems }: MigrationState): read
   return [...problems, ...copies.flatMap((copy) => copy.problems), ...ofGroups]
 }
 
-/** What the operator does next. A command is at the end, after a colon. */
+/** Describes the operator's next step. Any command comes last, after a colon. */
 export function nextStep(found: MigrationState): string {
   const states = new Set(found.copies.map(({ state }) => state))
   if (states.size === 0) return 'To begin: millrace migrate plan --from kafka.properties'

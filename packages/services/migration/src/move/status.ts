@@ -4,11 +4,11 @@ import { copyableGroups, isOwn, readTargetOffsets, type TargetOffsets } from '..
 import { readEnds, movedPartitionName, findOrigins, type PartitionEnds } from './ends.ts'
 import { type MovedTopic, movedTopics } from './moved-topics.ts'
 
-/** How far the copy of a topic is. */
+/** The progress of a mirror topic, compared with its source. */
 export interface TopicProgress extends MovedTopic {
-  /** Records of the source that are missing here; null if the source or a leader cannot be asked. */
+  /** The number of source records not yet copied, or null if the source or a leader is unavailable. */
   readonly missing: number | null
-  /** What the comparison with the source shows to be wrong. */
+  /** The problems found by comparing with the source. */
   readonly problems: readonly string[]
 }
 
@@ -40,13 +40,17 @@ function countMissing(ends: readonly PartitionEnds[] | undefined): number | null
   return missing
 }
 
-/** Where a group is that reads copied topics. */
+/** The migration progress of a group that reads mirror topics. */
 export interface GroupProgress {
   readonly group: string
   /**
-   * `at the source`: it has members there. `copying`: it has none, but not all its offsets are here. `ready`: it would resume here exactly where it has stopped.
-   * `moved`: it has committed offsets here, or reads here. `further at the source`: it has advanced there since its offsets were last copied, and they are not
-   * copied any more. `set back at the source`: the same, but there it is behind them now. `unknown`: its offsets cannot be read.
+   * - `at the source`: the group has members at the source.
+   * - `copying`: it has no members there, but not all of its offsets are here yet.
+   * - `ready`: it would resume here exactly where it stopped.
+   * - `moved`: it reads or has committed offsets here.
+   * - `further at the source`: its offsets are no longer copied, and it has since advanced at the source.
+   * - `set back at the source`: its offsets are no longer copied, and it has since been rewound at the source.
+   * - `unknown`: its offsets cannot be read.
    */
   readonly state:
     | 'at the source'
@@ -56,7 +60,7 @@ export interface GroupProgress {
     | 'further at the source'
     | 'set back at the source'
     | 'unknown'
-  /** Why its state is unknown. */
+  /** The reason why the state is `unknown`. */
   readonly problem?: string
 }
 
@@ -66,13 +70,13 @@ export function hasMembers({ state }: Pick<GroupListing, 'state'>): boolean {
   return !WITHOUT_MEMBERS.has(state)
 }
 
-/** The groups that have offsets for these topics at the source, or may have, sorted by name. */
+/** Returns the progress of each group that has, or may have, offsets for these topics at the source, sorted by name. */
 export async function groupProgress(
   source: Client,
   target: Client,
   topics: readonly MovedTopic[],
 ): Promise<readonly GroupProgress[]> {
-  // Members first: the offsets that a group has after its last member has left are final.
+  // Read the group states before the offsets, so that the offsets of a group without members are final.
   const groups = await groupsWithStates(source)
   const ids = groups.map(({ groupId }) => groupId)
   const [theirs, own] = await Promise.all([
@@ -96,7 +100,7 @@ export async function groupProgress(
 
 const WORST_FIRST = ['set back at the source', 'further at the source', 'copying', 'moved'] as const
 
-/** The state of a group without members at the source in one partition. */
+/** Returns the migration state of one partition, for a group that has no members at the source. */
 function groupState(
   there: MarkedOffset,
   { name, isPromoted }: MovedTopic,
@@ -110,7 +114,7 @@ function groupState(
   return here.follows(topicPartition) && there.offset < (own?.offset ?? -1) ? 'set back at the source' : 'ready'
 }
 
-/** Kafka before 2.6 lists groups without their states. */
+/** Lists the source's groups with their states, which Kafka before 2.6 omits from its listing. */
 async function groupsWithStates(source: Client): Promise<readonly Pick<GroupListing, 'groupId' | 'state'>[]> {
   const groups = await copyableGroups(source)
   if (groups.every(({ state }) => state !== '')) return groups

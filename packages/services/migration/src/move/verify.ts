@@ -16,11 +16,11 @@ import type { MovedTopic } from './moved-topics.ts'
 import { returningId } from './copy-back.ts'
 import { isSameRecord, PartitionReaders, type Sleep, type StoredRecord, storedRecords } from './partition-readers.ts'
 
-/** What the comparison of a partition has shown. */
+/** The result of comparing one partition with its source. */
 export interface VerifyResult extends TopicPartition {
-  /** What differs; null if nothing does. */
+  /** A description of the difference, or null if both sides match. */
   readonly difference: string | null
-  /** The compared offsets, from the first one to the one before `end`. */
+  /** The compared offset range is [start, end). */
   readonly start: number
   readonly end: number
   readonly records: number
@@ -34,13 +34,14 @@ export interface VerifyOptions {
 }
 
 const CONCURRENCY = 4
-/** A copy of a topic that is being written to gets this many attempts to reach the end that its source had. */
+/** How many polls a mirror has to catch up with its source's end offset, in case the topic is being written to. */
 const MAX_POLLS = 20
 const POLL_MS = 250
 
 /**
- * Compares every copied partition with the source: where it begins and ends, and all records; of compacted topics the last committed one of each key. What was
- * written here after the promotion is not compared, unless it has gone back.
+ * Compares the offsets and records of every mirror partition with its source. For compacted topics, only the last
+ * committed record of each key is compared. Records written after the promotion are skipped, unless they were copied
+ * back.
  */
 export async function* verifyMove(
   { source, target }: { readonly source: Client; readonly target: Client },
@@ -105,7 +106,7 @@ class Comparison {
       await readers.sleep(POLL_MS)
       own = await target.admin.offsets(topic.name, partition)
     }
-    // Both ends of the source move before those of the copy do.
+    // Read the source last, because its start and end offsets always advance before the mirror's.
     const theirs = await source.admin.offsets(topic.source, partition)
     this.start = theirs.earliest
     if (own.latest < this.end) return `${this.end - own.latest} records are missing at the end`
@@ -115,7 +116,10 @@ class Comparison {
     return lost > 0 ? `the source has lost ${lost} records that were copied` : null
   }
 
-  /** Equal batches need not be opened. Records that have gone back are in other batches at the source. */
+  /**
+   * Compares whole batches where possible, and otherwise single records, since records that were copied back are
+   * batched differently.
+   */
   private async compareRecords(): Promise<string | null> {
     const { readers, moved } = this.deps
     const range = { start: this.start, end: this.end }
@@ -137,7 +141,10 @@ class Comparison {
     }
   }
 
-  /** Each side compacts when it likes, and removes aborted records and old deletions then. */
+  /**
+   * Compares only the last value of each key, because each side compacts independently and then drops aborted records
+   * and old tombstones.
+   */
   private async compareKeys(): Promise<string | null> {
     const { source, target, moved } = this.deps
     const [stable = null] = await source.admin.partitionOffsets([sourcePartition(moved)], 'last-stable')
@@ -154,7 +161,8 @@ class Comparison {
     const differing = new Set([...theirs].flatMap(([key, value]) => (ours.get(key) === value ? [] : [key])))
     for (const key of ours.keys()) if (!theirs.has(key)) differing.add(key)
     if (differing.size === 0) return null
-    // A side that has a newer value of a key may have removed the compared one, also after an older one was read. But it cannot have another.
+    // A side with a newer value beyond the compared range may have compacted the compared one away, even during the
+    // read. It may then show an older value or none. Any other difference is real.
     const isOlder = (one: typeof ours, other: typeof ours, key: string): boolean =>
       Number.parseInt(one.get(key) ?? '-1', 10) < Number.parseInt(other.get(key) ?? '-1', 10)
     for await (const record of readCommitted(source, sourcePartition(moved), this.end))
@@ -166,7 +174,10 @@ class Comparison {
     return `the last value of key ${JSON.stringify(Buffer.from(key, 'latin1').toString())} is not the same`
   }
 
-  /** The last record that a producer wrote to the source after the promotion. By its key it can look like one that compaction has removed here. */
+  /**
+   * Returns the offset of the last record that a producer wrote to the source after the promotion. A comparison by key
+   * could mistake it for a record that was compacted away here.
+   */
   private async strayAtSource(): Promise<number | null> {
     const { readers, moved } = this.deps
     const promotedAt = moved.topic.promotedAt[moved.partition] ?? this.end
@@ -175,12 +186,16 @@ class Comparison {
       if (!isControl(batch, 0) && producerId(batch, 0) !== returningId(moved)) last = batch
     const theirs = last === null ? undefined : storedRecords(last).at(-1)
     if (theirs === undefined || theirs.offset < promotedAt) return null
-    // A promotion without the source does not stop the copy before it reads the ends.
+    // The record may have been mirrored anyway, because a promotion without the source reads the end offsets before
+    // copying stops.
     const ours = await readers.own(moved).recordAt(theirs.offset)
     return ours !== null && ours !== 'deleted' && isSameRecord(theirs, ours, moved.topic) ? null : theirs.offset
   }
 
-  /** Where a transaction begins that hides compared records here. Its marker may be above the compared end, and still on its way. */
+  /**
+   * Returns the start of an open transaction that hides compared records in the mirror. Its marker may lie beyond the
+   * compared range, and not have been copied yet.
+   */
   private async openHere(): Promise<number | null> {
     const { target, readers, moved } = this.deps
     for (let polls = 0; ; polls++) {
@@ -227,7 +242,7 @@ function computeChecksum(value: Uint8Array, headers: ConsumedRecord['headers']):
   return hash('sha256', Buffer.concat([Buffer.from(JSON.stringify(texts)), value]), 'base64').slice(0, 12)
 }
 
-/** The producer and the leader epoch of a copied batch differ from the original. */
+/** Compares two batches, ignoring the producer and leader epoch, which change when a batch is copied. */
 function isSameBatch(one: Uint8Array, other: Uint8Array): boolean {
   return (
     [baseOffset, lastOffset, attributes, baseTimestamp, maxTimestamp].every((of) => of(one, 0) === of(other, 0)) &&
@@ -240,7 +255,7 @@ class Cursor {
   private readonly batches: AsyncIterator<Uint8Array, void>
   private readonly range: { readonly start: number; readonly end: number }
   private batch: Uint8Array | null = null
-  /** What is left of the batch that was opened, the last record first. */
+  /** The remaining records of the decoded batch, in reverse order. */
   private opened: StoredRecord[] = []
 
   constructor(batches: Cursor['batches'], range: Cursor['range']) {
@@ -248,7 +263,7 @@ class Cursor {
     this.range = range
   }
 
-  /** The batch that comes next; null in the middle of one, and at the end. */
+  /** Returns the next batch, or null if the cursor is inside a batch or at the end. */
   async wholeBatch(): Promise<Uint8Array | null> {
     if (this.opened.length > 0) return null
     this.batch ??= (await this.batches.next()).value ?? null

@@ -40,10 +40,13 @@ const PLUGINS = [
 ]
 const MSK_HOST = /\.kafka(-serverless)?\.[a-z0-9-]+\.amazonaws\.com(\.cn)?$/
 const IAM = /AWS_MSK_IAM|software\.amazon\.msk\.auth\.iam|\bCLIENT_IAM/i
-/** Those of the brokers and of the commands, unless their files name another. */
+/**
+ * The client IDs whose quotas can apply to the migration. Brokers and commands use the last two, unless their
+ * configuration files set another.
+ */
 const OWN_CLIENT_IDS: readonly unknown[] = [undefined, null, 'millrace-migration', 'millrace-migrate']
 
-/** What the source has besides topics that is not migrated or behaves differently here. */
+/** Returns notes on everything other than topics that is not migrated, or behaves differently here. */
 export function differences(both: Compared): readonly PlanNote[] {
   return [checkAcls, checkDefaultAccess, checkUsers, checkBrokers, checkGroups, checkQuotas].flatMap((of) => of(both))
 }
@@ -71,7 +74,10 @@ function checkAcls({ acls, here, prefix }: Compared): readonly PlanNote[] {
   ]
 }
 
-/** Who has access without an ACL. Apache Kafka shows that the settings of its authorizer are set, but not their values. */
+/**
+ * Compares who has access without an ACL. Apache Kafka reveals whether its authorizer settings are set, but not their
+ * values.
+ */
 function checkDefaultAccess({ acls, settings, hosts, here }: Compared): readonly PlanNote[] {
   if (!hasAuthorizer(here)) return []
   const isOpenHere = parseBoolean(here.get(EVERYONE) ?? '')

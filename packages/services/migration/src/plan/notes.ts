@@ -1,10 +1,10 @@
 /** What an operator should know before a migration. */
 export interface PlanNote {
-  /** `blockingNote`: this topic, or the whole migration, will not work. `attentionNote`: it works, but needs attention. */
+  /** `blocks`: this topic, or the whole migration, will not work. `attend`: it will work, but needs attention. */
   readonly kind: 'blocks' | 'attend'
   readonly message: string
   readonly fix: string | null
-  /** Everything that the note is about, if the message has no room for all of it. */
+  /** The full list of affected names, if the message has room for only some. */
   readonly names?: readonly string[]
 }
 

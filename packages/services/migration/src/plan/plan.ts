@@ -19,9 +19,9 @@ import { checkDelayedDelivery, checkSelection, checkSettings, oldFormats, takenN
 export interface MovePlan {
   readonly topics: number
   readonly partitions: number
-  /** Of one replica of each partition; null if the source does not report it. */
+  /** The size of the data, counting one replica per partition, or null if the source does not report it. */
   readonly bytes: number | null
-  /** How long the copy takes at the speed that was assumed. */
+  /** The estimated duration of the copy. */
   readonly seconds: number | null
   readonly notes: readonly PlanNote[]
 }
@@ -104,7 +104,7 @@ function checkDiskSpace(
   ]
 }
 
-/** Brokers that could not copy, or not from this source. */
+/** Reports brokers that cannot mirror, or are configured with another source. */
 function checkBrokers(ids: readonly number[], brokers: BrokerSettings, clusterId: string): readonly PlanNote[] {
   const {
     silent = [],

@@ -13,10 +13,10 @@ import { GROUPS_WITH_OFFSETS, isUnnamed } from '../follow/groups.ts'
 import { isUnsupported } from '../move/identity.ts'
 import { noteForNames, attentionNote, blockingNote, type PlanNote } from './notes.ts'
 
-/** What the source has beside its topics. A part is null if it does not report it. */
+/** What is known about the source apart from its topics. A field is null if the source does not report it. */
 export interface SourceView {
   readonly hosts: readonly string[]
-  /** Of one broker. */
+  /** The settings of one source broker. */
   readonly settings: readonly ConfigEntry[] | null
   readonly acls: readonly Acl[] | 'no authorizer' | null
   readonly quotas: readonly ClientQuotas[] | null
@@ -24,11 +24,14 @@ export interface SourceView {
   readonly scramUsers: number | null
   /** The groups that have settings of their own. */
   readonly configuredGroups: readonly string[]
-  /** One for each part that is null. */
+  /** A note for each field that could not be read. */
   readonly notes: readonly PlanNote[]
 }
 
-/** A request that a migration sends to the source, the first version of Apache Kafka that has it, and what follows without it. */
+/**
+ * An API that the migration needs from the source, the first Kafka version that has it, and the consequence of its
+ * absence.
+ */
 type RequiredApi = readonly [api: string, since: string, note: typeof attentionNote, consequence: string]
 
 const REQUIRED_APIS = {
@@ -39,7 +42,9 @@ const REQUIRED_APIS = {
   users: ['DescribeUserScramCredentials', '2.7', attentionNote, 'it is unknown whether it has SCRAM users'],
 } satisfies Record<string, RequiredApi>
 
-/** Sends the requests themselves, because managed services lack or reject some whatever their version. */
+/**
+ * Inspects the source by trying each request, because managed services lack or reject some APIs regardless of version.
+ */
 export async function inspectSource(source: Client): Promise<SourceView> {
   const { admin } = source
   const notes: PlanNote[] = []
@@ -59,13 +64,16 @@ export async function inspectSource(source: Client): Promise<SourceView> {
     quotas: await request(REQUIRED_APIS.quotas, admin.quotas.list()),
     groups: await request(REQUIRED_APIS.groups, admin.groups.list()),
     scramUsers: (await request(REQUIRED_APIS.users, admin.scram.list()))?.length ?? null,
-    // Before Kafka 4.1 nobody can list them.
+    // Kafka before 4.1 cannot list group configs.
     configuredGroups: (await admin.configs.resources(['group']).catch(() => [])).map(({ name }) => name),
     notes,
   }
 }
 
-/** Describe on the cluster lists all groups, but does not grant access to their offsets. It is then unknown whether they read the copied topics. */
+/**
+ * Reports groups whose offsets the user may not read, so that it is unknown whether they use the mirrored topics.
+ * Describe on the cluster lists all groups, but does not cover their offsets.
+ */
 export async function closedGroups({ admin }: Client, { groups }: SourceView): Promise<readonly PlanNote[]> {
   const ids = (groups ?? [])
     .filter((group) => !isUnnamed(group))

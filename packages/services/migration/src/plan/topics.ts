@@ -10,11 +10,13 @@ import { copyName } from '../move/related-topics.ts'
 import { isCopyOf, type StartOptions } from '../move/start.ts'
 import { noteForNames, attentionNote, blockingNote, type PlanNote } from './notes.ts'
 
-/** The default batch size of producers, plus its header. No more than that should be read from a large cluster. */
+/**
+ * The fetch size for sampling: one default producer batch with its header. It is kept small to spare large clusters.
+ */
 const USUAL_BATCH_BYTES = 20_000
-/** Each takes half a second. */
+/** How many empty responses to tolerate. Each takes half a second. */
 const MAX_EMPTY_READS = 20
-/** In Apache Kafka, Confluent Platform and Redpanda. */
+/** The settings that enable tiered storage in Apache Kafka, Confluent Platform and Redpanda. */
 const TIERING = ['remote.storage.enable', 'confluent.tier.enable', 'redpanda.remote.read']
 
 type Format = 'current' | 'old' | 'unknown'
@@ -75,7 +77,10 @@ export async function takenNames(
   ]
 }
 
-/** The source does not list what the user may not describe, but the ACLs of its applications name such topics. */
+/**
+ * Reports the schedule and retry topics of the migration. Those that the user may not describe are not listed, so they
+ * are found through the source's ACLs.
+ */
 export async function checkDelayedDelivery(
   source: Client,
   topics: readonly TopicWithSettings[],
@@ -102,7 +107,7 @@ export async function checkDelayedDelivery(
   ]
 }
 
-/** Reads the first batch of each partition. */
+/** Reports topics with an old record format, by reading the first batch of each partition. */
 export async function oldFormats(source: Client, topics: readonly TopicWithSettings[]): Promise<readonly PlanNote[]> {
   const reader = source.batchReader(USUAL_BATCH_BYTES)
   try {
@@ -142,7 +147,10 @@ export async function oldFormats(source: Client, topics: readonly TopicWithSetti
   }
 }
 
-/** A response is also empty if it has no room for this partition, or while the source downloads remote records. */
+/**
+ * Reads the record format at a position. Empty responses are retried, since the response may have been full, or the
+ * source may be downloading remote records.
+ */
 async function formatAt(reader: BatchReader, position: BatchPosition, mayBeEmptied: boolean): Promise<Format> {
   for (let empty = 0; empty < MAX_EMPTY_READS;) {
     const { bytes, wasFirst, highWatermark } = await reader.read(position)
@@ -192,7 +200,7 @@ function checkUnsupported(all: readonly (Translated & { readonly name: string })
   const ignored = new Set(all.flatMap((one) => one.ignored).filter((name) => !TIERING.includes(name)))
   const replaced = all.flatMap(({ name, replaced: texts }) => texts.map((text) => ({ name, text })))
   return [
-    // There are few settings, and each may matter.
+    // List all ignored settings without abbreviating, because there are few and each may matter.
     ...(ignored.size === 0 ? [] : [attentionNote(`These settings have no effect here: ${[...ignored].join(', ')}.`)]),
     ...[...Map.groupBy(replaced, ({ text }) => text)].flatMap(([text, topics]) =>
       noteForNames(
@@ -211,7 +219,7 @@ function isTiered(values: Properties): boolean {
   return TIERING.some((name) => parseBoolean(values.get(name) ?? ''))
 }
 
-/** A reader that takes longer than tombstones are retained misses some, and keeps deleted keys. */
+/** Whether copying may outlast the retention of tombstones, in which case the mirror would keep deleted keys. */
 function losesDeletions(values: Properties, seconds: number): boolean {
   return isCompacted(values) && Number(values.get('delete.retention.ms') ?? Infinity) < 2_000 * seconds
 }

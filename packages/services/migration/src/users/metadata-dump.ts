@@ -2,10 +2,10 @@ import { createReadStream } from 'node:fs'
 import { MillraceError, textLines, utf16OfText } from '@millrace/base'
 import type { ScramMechanism, StoredScramCredential } from '@millrace/client'
 
-/** What the metadata log of a cluster says at its end about users with SCRAM. */
+/** The SCRAM users as of the end of a cluster's metadata log. */
 export interface DumpedUsers {
   readonly credentials: readonly StoredScramCredential[]
-  /** Credentials that it once had. */
+  /** The credentials that existed earlier and were removed. */
   readonly removed: readonly Pick<StoredScramCredential, 'user' | 'mechanism'>[]
 }
 
@@ -32,7 +32,7 @@ interface DumpedRecord {
   }
 }
 
-/** The text of one file of the log. A snapshot stands for all records before its `end`. */
+/** The dump of one file of the metadata log. A snapshot replaces all records before its `end`. */
 interface DumpFile {
   readonly isSnapshot: boolean
   readonly start: number
@@ -77,7 +77,7 @@ function newDumpFile(kind: 'snapshot' | 'segment', offset: number): DumpFile {
   return { isSnapshot, start: isSnapshot ? 0 : offset, end: offset, isWhole: !isSnapshot, records: [] }
 }
 
-/** The message of the parser would show keys. */
+/** Parses a record. The JSON parser's error message is not passed on, because it could reveal credential keys. */
 function parseRecord(json: string, line: number): DumpedRecord {
   try {
     return JSON.parse(json) as DumpedRecord
@@ -86,7 +86,10 @@ function parseRecord(json: string, line: number): DumpedRecord {
   }
 }
 
-/** PowerShell writes UTF-16 with a byte order mark, and editors on Windows end lines with CR LF. */
+/**
+ * Reads the lines of a file. It also handles UTF-16 with a byte order mark, which PowerShell writes, and CR LF line
+ * endings.
+ */
 async function* readLines(file: string): AsyncGenerator<string, void, undefined> {
   let decoder: InstanceType<typeof TextDecoder> | null = null
   let rest = ''
@@ -120,7 +123,7 @@ function collectUsers(parts: readonly DumpFile[]): DumpedUsers {
   return { credentials: [...credentials.values()], removed }
 }
 
-/** Those of the newest snapshot, and then those of the log after it, in their order. */
+/** Returns the records of the newest snapshot, followed by the later log records in order. */
 function currentRecords(parts: readonly DumpFile[]): readonly DumpFile['records'][number][] {
   const snapshot = parts
     .filter(({ isSnapshot }) => isSnapshot)
@@ -155,7 +158,10 @@ function toCredential(
   }
 }
 
-/** The credentials that a line has about a user of a cluster with ZooKeeper; none for other lines. Throws if one is incomplete. */
+/**
+ * Parses a user's credentials from a line of `kafka-configs --zookeeper` output. Returns none for other lines, and
+ * throws if a credential is incomplete.
+ */
 function zooKeeperCredentials(line: string): readonly StoredScramCredential[] {
   const [, user = '', settings = ''] = USER.exec(line) ?? []
   return [...settings.matchAll(CREDENTIAL)].map(

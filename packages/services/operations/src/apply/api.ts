@@ -19,8 +19,9 @@ export async function planCluster(file: string | ClusterFile, options: PlanOptio
 }
 
 /**
- * Makes the changes of the plan, and resolves with that plan when the cluster reports them. Rejects before the first change if one is invalid, or has a
- * risk that `allow` does not list. After an interruption, call it again.
+ * Applies a file to a cluster, and resolves with the plan once the cluster reports the changes. Rejects without
+ * changing anything if a change is invalid or has a risk that `allow` does not list. After an interruption, call it
+ * again.
  */
 export async function applyCluster(file: string | ClusterFile, options: ApplyOptions): Promise<ClusterPlan> {
   return (await import('./reconcile.ts')).apply(await toClusterFile(file), options)

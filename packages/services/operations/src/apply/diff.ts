@@ -1,4 +1,4 @@
-// Reads the state that a file concerns, and plans the steps from there to the file.
+// Reads the cluster state that a file covers, and plans the steps that make the cluster match the file.
 import { MillraceError } from '@millrace/base'
 import { findAuthorizationError } from '@millrace/client'
 import type { ClusterFile } from './file/cluster-file.ts'
@@ -35,7 +35,7 @@ export function selectResources({ options: { skip = [] } }: Target): readonly Re
   return RESOURCES.filter(({ kind }) => !skip.includes(kind))
 }
 
-/** Why the target has no resources of a kind. Throws for any other failure to read them. */
+/** Explains why the target does not offer a kind of resource. Throws if the read failed for another reason. */
 export function explainReadFailure(kind: ResourceKind, error: unknown): string {
   const denial = findAuthorizationError(error)
   if (denial === null) return unavailableReason(error)

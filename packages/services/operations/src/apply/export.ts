@@ -18,7 +18,7 @@ export function exportState(options: ExportOptions): Promise<ClusterExport> {
         .toUpperCase()
         .replaceAll(/\W|^(?=\d)/g, '_')
       let env = name
-      // The users `a.b` and `a-b` must not share a password.
+      // The users `a.b` and `a-b` map to the same variable name, so add a suffix to keep their passwords apart.
       for (let suffix = 2; variables.has(env); suffix++) env = `${name}_${suffix}`
       variables.add(env)
       return { env }
@@ -48,7 +48,7 @@ export function exportState(options: ExportOptions): Promise<ClusterExport> {
   })
 }
 
-/** Quotes what any version of YAML would convert, and gives each ACL one line. */
+/** Writes YAML with one line per ACL. Quotes strings that any YAML version would read as another type. */
 function toYaml(content: object): string {
   const document = new Document(content, { compat: 'yaml-1.1', aliasDuplicateObjects: false })
   const acls = document.get('acls')

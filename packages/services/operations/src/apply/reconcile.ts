@@ -1,4 +1,5 @@
-// Checks and runs the steps of a plan. No progress is stored: each step follows from the state of the cluster, so a second run plans what the first has left.
+// Checks and runs the steps of a plan. No progress is stored: steps are derived from the cluster's state, so a second
+// run picks up where the first stopped.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { countText, errorMessage, MillraceError, pluralize, toChunks } from '@millrace/base'
 import { BatchError, isAuthorizationError } from '@millrace/client'
@@ -12,10 +13,10 @@ import { removeLeftoverThrottle } from './resources/replicas.ts'
 import { hasCode, type Target, withTarget } from './target.ts'
 import type { ApplyOptions, ClusterPlan, PlannedChange, PlanOptions, Risk } from './types.ts'
 
-/** Brokers answer reads from their own metadata, which follows the controller's. */
+/** The retry delays while waiting for the brokers' metadata to catch up with the controller's. */
 const METADATA_PAUSES_MS = [20, 100, 400, 1_000, 2_000]
 const VERIFY_PAUSES_MS = [...METADATA_PAUSES_MS, 4_000, 8_000, 15_000]
-/** The controller's responses to a plan that was made from older metadata. */
+/** The errors that the controller returns if a plan was made from stale metadata. */
 const STALE = ['TOPIC_ALREADY_EXISTS', 'UNKNOWN_TOPIC_OR_PARTITION', 'INVALID_PARTITIONS']
 const CONCURRENT_COUNTS = 50
 
@@ -44,7 +45,7 @@ export function apply(given: ClusterFile, options: ApplyOptions): Promise<Cluste
     await removeLeftoverThrottle(target)
     if (diff.steps.length === 0) return shown
     await runSteps(target, diff.steps)
-    // After a lockout, this user can no longer read the result.
+    // Skip verification if the plan locked this user out, because the user can no longer read the result.
     if (diff.steps.at(-1)?.phase !== 'lock out') await verify(target, file)
     return shown
   })
@@ -65,7 +66,10 @@ async function checkedDiff(target: Target, file: ClusterFile, mode: Mode): Promi
   }
 }
 
-/** Records and returns the errors that the steps would fail with. A plan needs neither secrets nor the permission to make changes. */
+/**
+ * Dry-runs the steps, and records and returns their errors. When only planning, neither secrets nor write permissions
+ * are required.
+ */
 async function checkSteps(
   target: Target,
   { steps, problems, warnings }: Diff,
@@ -121,7 +125,7 @@ function findFailures(batch: Batch, error: unknown): readonly (readonly [Planned
   return batch.map((step, at) => [step, error.outcomes[at]] as const).filter(([, outcome]) => outcome instanceof Error)
 }
 
-/** A server may quote a secret that it has rejected. */
+/** Describes a failed step with its secrets redacted, because a server may quote a secret that it rejected. */
 function failureText({ action, name, secrets = [], storedSecrets = [] }: PlannedStep, error: unknown): string {
   const { fix } = error as { readonly fix?: string | null }
   let text = errorMessage(error)
@@ -158,7 +162,7 @@ async function toPlan(
   return { clusterId, changes, extra, warnings: [...more, ...warnings] }
 }
 
-/** The risk stands even if its figure is unavailable. */
+/** Adds the number of affected records to a risk. The risk is still reported if they cannot be counted. */
 async function measureRisk(target: Target, { type, message, count }: StepRisk): Promise<Risk> {
   if (count === undefined) return { type, message }
   const records = await count(target).catch(() => null)
@@ -184,7 +188,10 @@ function requireAllowed({ changes }: ClusterPlan, { allow = [] }: ApplyOptions):
   )
 }
 
-/** A confirmation can take hours, and covers only the changes that were shown, of the resources that existed then. */
+/**
+ * Checks the current plan against the plan that the user confirmed, possibly hours ago. A confirmation covers only the
+ * changes that were shown, and only the resources that existed then.
+ */
 function requireShown(current: Diff, shown: Diff): Diff {
   const fingerprint = ({ clusterId }: Diff, { kind, name, action, fields, identity, risks }: PlannedStep): string =>
     JSON.stringify([clusterId, kind, name, action, fields, identity, risks])
@@ -222,7 +229,7 @@ async function runSteps(target: Target, steps: readonly PlannedStep[]): Promise<
   }
 }
 
-/** Waits until the cluster reports the state of the file. It never writes again, because that could undo another client's change. */
+/** Waits until the cluster matches the file. Never repeats a write, because that could undo another client's change. */
 async function verify(target: Target, file: ClusterFile): Promise<void> {
   for (let attempt = 0; ; attempt++) {
     const [step] = (

@@ -1,4 +1,4 @@
-// What each kind of resource implements, and the order of their changes.
+// The interface that each kind of resource implements, and the order in which changes are applied.
 import type { ClusterFile, Secret, Settings } from './file/cluster-file.ts'
 import type { Problems } from './file/problems.ts'
 import type { Target } from './target.ts'
@@ -6,7 +6,10 @@ import type { PlannedChange, ResourceKind, Risk } from './types.ts'
 
 export const HIDDEN = '[hidden]'
 
-/** Whatever a change depends on comes before it, and an interruption leaves no user with more access than before or after. */
+/**
+ * The order in which changes are applied. Dependencies come first, and an interrupted run never gives a user more
+ * access than the old or the new state does.
+ */
 export const PHASES = [
   'create topics',
   // min.insync.replicas rises after replicas are added, and falls before they are removed.
@@ -18,12 +21,12 @@ export const PHASES = [
   'set quotas',
   'set compatibility',
   'register schemas',
-  // With allow.everyone.if.no.acl.found, the first ACL of a resource excludes all other users.
+  // Allow the applying user first: with allow.everyone.if.no.acl.found, a resource's first ACL shuts out everyone else.
   'allow self',
   'deny',
   'allow',
   'set passwords',
-  // A connector could recreate a deleted topic, or hold what its successor needs.
+  // Delete connectors first: they could recreate a deleted topic, or hold resources that their replacements need.
   'delete connectors',
   'configure connectors',
   'delete schemas',
@@ -36,9 +39,9 @@ export const PHASES = [
 
 export type Phase = (typeof PHASES)[number]
 
-/** A request for several items. If only some fail, it rejects with a `BatchError` that has their order. */
+/** A request for several items. On partial failure, it rejects with a `BatchError` whose results are in item order. */
 export interface Operation<Item> {
-  /** The total weight of the steps in one call. */
+  /** The maximum total `weight` of the steps in one call. */
   readonly batchSize: number
   /** Has the cluster validate the items, without changing anything. */
   check?(target: Target, items: readonly Item[]): Promise<void>
@@ -57,30 +60,35 @@ export interface Step<Item = unknown>
   readonly operation: Operation<Item>
   readonly item: NoInfer<Item>
   readonly risks?: readonly StepRisk[]
-  /** What else must stay the same between the plan and its confirmation, such as a topic ID. */
+  /** An extra value, such as a topic ID, that must not change between planning and confirmation. */
   readonly identity?: string
-  /** Default 1. */
+  /** How much the step counts toward its operation's `batchSize`. Default 1. */
   readonly weight?: number
   readonly secrets?: readonly Secret[]
-  /** Secrets that the cluster already has, and that its errors may quote. */
+  /** Secrets that are already stored in the cluster, and must be redacted from its error messages. */
   readonly storedSecrets?: readonly string[]
-  /** Locates the cluster's error about one of these settings. */
+  /** The step's settings, used to find the line in the file when the cluster rejects a setting. */
   readonly settings?: Settings<unknown> | undefined
 }
 
-/** The inputs of a planner besides the state, and the receiver of its results. */
+/** The context of a planner: the file, the options, and callbacks that collect the results. */
 export interface Planning {
   readonly file: ClusterFile
   readonly principal: string | null
   readonly updateSecrets: boolean
   readonly rotatePasswords: readonly string[]
-  /** Whether to write the values that the file spells out, but the cluster hides. They never count as a difference. */
+  /**
+   * Whether to rewrite literal values of the file that the cluster hides. Hidden values never count as a difference.
+   */
   readonly rewriteHidden: boolean
   readonly problems: Problems
   add<Item>(step: Step<Item>): void
-  /** Reports an existing resource if the file does not mention it, but owns one of `owners`, by default its name. */
+  /**
+   * Reports an existing resource as extra if the file owns it but does not list it. Ownership is decided by the names
+   * in `owners`, which default to `name`.
+   */
   found(name: string, owners?: readonly string[]): void
-  /** Reports the existing fields of a declared resource that are not `listed`, if the file owns it. */
+  /** Reports the fields of an owned resource that exist in the cluster but are not `listed` in the file. */
   foundFields(
     name: string,
     fields: { readonly existing: Iterable<string>; readonly listed?: Settings<unknown> | undefined },
@@ -91,17 +99,20 @@ export interface Planning {
 
 export interface Exporting {
   readonly prefixes: readonly string[]
-  /** A reference to a variable with a new name. */
+  /** Returns a reference to an environment variable, with a unique name built from `words`. */
   secret(...words: readonly string[]): { readonly env: string }
   warn(text: string): void
 }
 
 export interface Resource<State = unknown> {
   readonly kind: ResourceKind
-  /** Rejects if the user may not see what the file mentions: an invisible resource is not a missing one. */
+  /**
+   * Reads the current state. Rejects if the user may not see a resource in the file, so that it is not mistaken for
+   * missing.
+   */
   read(target: Target, file: ClusterFile): Promise<State>
-  /** Pure. */
+  /** Plans the steps from `state` to the file. Performs no I/O. */
   plan(state: State, planning: Planning): void
-  /** The value of the key `kind` in a file. */
+  /** Returns this resource kind's section of an exported file. */
   export(target: Target, exporting: Exporting): Promise<object>
 }

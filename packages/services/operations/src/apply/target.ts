@@ -13,14 +13,14 @@ export interface Target {
   readonly principal: string | null
   /** Rejects with `Unavailable` if there is no registry. */
   registry(): Promise<RegistryAdmin>
-  /** Rejects with `Unavailable` if there is no worker. */
+  /** Calls the Connect REST API. Rejects with `Unavailable` if there is no worker. */
   readonly connect: ConnectRequest
 }
 
-/** The target has no such kind of resource. The message can follow "because". */
+/** Thrown if the target does not offer a kind of resource. The message is phrased to follow "because". */
 export class Unavailable extends Error {}
 
-/** Why the target has no such kind of resource. Throws any other error. */
+/** Returns the reason if `error` means that the target does not offer a kind of resource. Rethrows any other error. */
 export function unavailableReason(error: unknown): string {
   if (error instanceof Unavailable) return error.message
   if (hasCode(error, 'SECURITY_DISABLED')) return 'the cluster has no authorizer'

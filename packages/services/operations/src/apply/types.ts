@@ -4,7 +4,7 @@ import type { RegistryConnection } from '@millrace/registry'
 /** A kind of resource. `acls` includes the ACLs of applications. */
 export type ResourceKind = 'topics' | 'groups' | 'users' | 'quotas' | 'acls' | 'schemas' | 'connectors'
 
-/** What a change may do only if it is explicitly allowed. */
+/** The kinds of harm that a change may cause only if the caller explicitly allows them. */
 export type RiskType = 'data-loss' | 'routing' | 'lockout'
 
 /** A line of a cluster file, counted from 1. */
@@ -21,7 +21,7 @@ export interface Risk {
   readonly records?: number | null
 }
 
-/** Null means not set. A secret is `[hidden]`. */
+/** The old and new value of a field. Null means not set, and a secret is shown as `[hidden]`. */
 export interface FieldChange {
   readonly name: string
   readonly from: string | null
@@ -41,13 +41,13 @@ export interface PlannedChange {
 /** The difference between a file and a cluster. It contains no secrets. */
 export interface ClusterPlan {
   readonly clusterId: string
-  /** In the order in which they are applied. */
+  /** The changes, in the order in which they are applied. */
   readonly changes: readonly PlannedChange[]
-  /** What exists under a prefix that the file owns, but is not in the file. It is never changed. */
+  /** Resources that exist under a prefix that the file owns, but are not in the file. They are never changed. */
   readonly extra: readonly {
     readonly kind: ResourceKind
     readonly name: string
-    /** Set if the file declares the resource, but not this setting or schema version of it. */
+    /** The extra setting or schema version, if the resource itself is in the file. */
     readonly field?: string
   }[]
   readonly warnings: readonly string[]
@@ -64,7 +64,7 @@ export type ConnectRequest = (request: {
 export interface TargetOptions {
   /** The addresses of the cluster and the credentials for it, as for `createClient`. */
   readonly connection: ConnectionOptions
-  /** The schema registry. With only a URL, it is accessed as the user of `connection`. */
+  /** The schema registry. If only a URL is given, the credentials of `connection` are used. */
   readonly registry?: string | RegistryConnection | undefined
   /** The URL of a Connect worker, optionally with `USER:PASSWORD@`. */
   readonly connect?: string | ConnectRequest | undefined
@@ -74,23 +74,25 @@ export interface TargetOptions {
 
 /** Options of `planCluster`. */
 export interface PlanOptions extends TargetOptions {
-  /** Also rewrites the secrets that exist, which cannot be read back and compared. */
+  /** Whether to rewrite existing secrets, which cannot be read back and compared. */
   readonly updateSecrets?: boolean | undefined
-  /** Also rewrites the passwords of these users, whom the file must declare. Other secrets are not needed. */
+  /** The users whose passwords are rewritten. The file must declare them. Other secrets need not be available. */
   readonly rotatePasswords?: readonly string[] | undefined
-  /** Limits replicas to the number of brokers, and omits, with a warning, what the cluster has no feature for. */
+  /**
+   * Fits the file to a small cluster: caps replicas at the broker count, and skips unsupported features with a warning.
+   */
   readonly development?: boolean | undefined
 }
 
 /** Options of `applyCluster`. */
 export interface ApplyOptions extends PlanOptions {
-  /** The risks that you accept. If the plan has another one, the call rejects and changes nothing. Default: none. */
+  /** The risks that you accept. If the plan has any other risk, the call rejects and changes nothing. Default: none. */
   readonly allow?: readonly RiskType[] | undefined
-  /** Limits the copying of new replicas, in bytes per second and broker. */
+  /** The rate limit for copying new replicas, in bytes per second per broker. */
   readonly throttle?: number | undefined
-  /** Stops before the next batch of changes. */
+  /** Aborting this signal stops the run before the next batch of changes. */
   readonly signal?: AbortSignal | undefined
-  /** Receives the plan, also if it is empty or has risks that are not allowed. */
+  /** Receives the plan, even if it is empty or has risks that are not allowed. */
   readonly onPlan?: ((plan: ClusterPlan) => void) | undefined
   /** Called before the first change. If it returns false, the call rejects and changes nothing. */
   readonly confirm?: ((plan: ClusterPlan) => boolean | Promise<boolean>) | undefined
@@ -100,14 +102,14 @@ export interface ApplyOptions extends PlanOptions {
 
 /** Options of `exportCluster`. */
 export interface ExportOptions extends TargetOptions {
-  /** Exports only the names with one of these prefixes, which the file then owns. */
+  /** Exports only resources whose names have one of these prefixes. The exported file owns the prefixes. */
   readonly prefixes?: readonly string[] | undefined
 }
 
 /** A cluster file with the state of a cluster. */
 export interface ClusterExport {
   readonly yaml: string
-  /** The same content, for `JSON.stringify`. */
+  /** The content of `yaml` as an object, for `JSON.stringify`. */
   readonly document: Readonly<Record<string, unknown>>
   /** What was omitted, and why. */
   readonly warnings: readonly string[]

@@ -1,11 +1,11 @@
-// The rules by which SQL and the search compare values. The process with SQLite loads this directory at each start, so it imports no other package.
+// The comparison rules shared by SQL and the search. This directory imports no other package, because the SQLite
+// process loads it at every start.
 import { heldNumber, hexKey, numberKey } from './numbers.ts'
 import { parseTime, timeKey } from './times.ts'
 
 /** A value in a condition. `true` and `false` are 1 and 0; objects and lists are their JSON. */
 export type Scalar = number | bigint | string
 
-/** The comparison operators. */
 export type Operator = '=' | '!=' | '<' | '<=' | '>' | '>='
 
 export const OPERATORS: Readonly<Record<string, Operator>> = {
@@ -36,10 +36,12 @@ export type OnWarning = (
 ) => void
 
 /**
- * - Two times are compared as instants, and two numbers with all their digits, also if they are text. But two spellings of a number, such as the versions
- *   "1.10" and "1.1", are different texts.
- * - Compared with a number, numeric text is treated as its number, and a time as its milliseconds since 1970. Other text is neither less, equal nor greater.
- * - All other text is compared by its code points.
+ * Returns a predicate that applies `operator` by these rules:
+ * - Times are compared as instants, and numbers at full precision, even if they are text. But two texts that spell a
+ *   number differently, such as the versions "1.10" and "1.1", are not equal.
+ * - Against a number, numeric text counts as its number, and a time as epoch milliseconds. Other text is neither less,
+ *   equal nor greater.
+ * - All other text is compared by code points.
  */
 export function comparison(operator: Operator, onWarning: OnWarning = () => {}): (a: Scalar, b: Scalar) => boolean {
   const holds = HOLDS[operator]
@@ -63,18 +65,21 @@ const HOLDS: Readonly<Record<Operator, (order: number) => boolean>> = {
 
 interface CompareContext {
   readonly onWarning: OnWarning
-  /** It is no surprise that values of different kinds are not equal. */
+  /** Whether the operator tests equality, where operands of different kinds are unsurprising. */
   readonly isEquality: boolean
 }
 
 function compareNumbers(a: number | bigint, b: number | bigint): number {
-  // A large double stands for its shortest form, whose last digits are not those of its bits.
+  // Compare a large double by its shortest decimal form, whose last digits differ from its exact binary value.
   if (typeof a !== typeof b && Math.abs(Number(a)) > Number.MAX_SAFE_INTEGER)
     return compareKeys(numberKey(a) as string, numberKey(b) as string)
   return a < b ? -1 : Number(a > b)
 }
 
-/** As milliseconds, all seconds since 1970 up to the year 5000 are before 1974. */
+/**
+ * Smaller timestamps are probably in seconds: this value is after the year 5000 in seconds, but before 1974 in
+ * milliseconds.
+ */
 const MAX_SECONDS = 1e11
 
 function compareTextToNumber(text: string, number: number | bigint, { onWarning, isEquality }: CompareContext): number {
@@ -120,7 +125,10 @@ function compareTexts(a: string, b: string, { onWarning, isEquality }: CompareCo
   return compareKeys(a, b)
 }
 
-/** The `numberKey` of a text, and its spelling where that is not the usual one. A number that is text because it is too long has none. */
+/**
+ * Returns the `numberKey` of a text, with the text appended if its spelling is not canonical. Nothing is appended for a
+ * number that is held as text only because of its length.
+ */
 function spelledKey(text: string): string | null {
   const key = numberKey(text)
   return key === null || (String(heldNumber(text)) === text && !/^-?0\d/.test(text)) ? key : `${key} ${text}`
@@ -130,7 +138,10 @@ function compareKeys(a: string, b: string): number {
   return a < b ? -1 : Number(a > b)
 }
 
-/** Text by which values are sorted and grouped: numbers first, also those that are text, then times and other text. Values with the same key are equal. */
+/**
+ * Returns the key by which a value is sorted and grouped. Numbers and numeric text come first, then times and other
+ * text. Values with the same key are equal.
+ */
 export function sortKey(value: Scalar): string {
   const number = typeof value === 'string' ? (spelledKey(value) ?? hexKey(value)) : numberKey(value)
   return number ?? `t${timeKey(value as string) ?? value}`
@@ -138,12 +149,12 @@ export function sortKey(value: Scalar): string {
 
 const MAX_SHOWN = 40
 
-/** Text as a message quotes it. */
+/** Quotes text for a message, and truncates it if it is long. */
 export function quoteForMessage(text: string): string {
   return JSON.stringify(text.length > MAX_SHOWN ? `${text.slice(0, MAX_SHOWN)}…` : text)
 }
 
-/** SQL's `like`, case-insensitive: % matches any text, and _ one character. Its time is at most the product of both lengths. */
+/** SQL's `like`, case-insensitive: % matches any text, and _ one character. Runs in O(text length × pattern length). */
 export function isLike(text: string, pattern: string, escape?: string): boolean {
   const [any, one] = escape === undefined ? ['%', '_'] : [WILDCARDS['%'], WILDCARDS['_']]
   const [signs, wanted] = [foldCase(text), foldCase(escape === undefined ? pattern : withoutEscapes(pattern, escape))]
@@ -171,12 +182,17 @@ export function isLike(text: string, pattern: string, escape?: string): boolean 
   return patternAt === wanted.length
 }
 
-/** `toLowerCase` alone makes two characters of İ, and another letter of a Σ that ends a word. */
+/**
+ * Lowercases text for matching. `toLowerCase` alone would turn İ into two characters, and a final Σ into ς instead of
+ * σ.
+ */
 function foldCase(text: string): string {
   return text.replaceAll('İ', 'i').toLowerCase().replaceAll('ς', 'σ')
 }
 
-/** Unicode noncharacters represent the wildcards where % and _ can be literals. */
+/**
+ * In a pattern with an escape character, % and _ can be literals, so Unicode noncharacters stand in for the wildcards.
+ */
 const WILDCARDS: Readonly<Record<string, string>> = { '%': '\uffff', _: '\ufffe' }
 
 function withoutEscapes(pattern: string, escape: string): string {

@@ -1,6 +1,8 @@
-// The JSON that SQLite gets differs from the displayed JSON in some quotation marks. A decimal loses them, so that it is a number in every part of a
-// statement, and a number that SQLite would round gets them. These values are marked, so that a result can show the record as it is: a
-// decimal by white space, and a long number by an escape for its first character, which SQLite keeps in the parts that it takes out of a value.
+// The JSON passed to SQLite quotes numbers differently from the displayed JSON. Decimals are unquoted, so that SQL
+// treats them as numbers. Long numbers are quoted, so that SQLite does not round them.
+//
+// Both changes are marked, so that results can show the original record. A decimal is marked with white space. A long
+// number has its first character escaped, which survives when SQLite extracts part of a value.
 import { heldNumber } from './numbers.ts'
 
 const MARK = '\r\t\r'
@@ -12,12 +14,12 @@ const MARKED_DECIMAL = new RegExp(`${MARK}(${NUMBER})`, 'g')
 const MARKED_NUMBER = new RegExp(String.raw`${ESCAPED}[\d.eE+-]+"`, 'g')
 const MARKED_FIELD = new RegExp(String.raw`"([^"]{1,200})"\s*:[\s[]*?(?:${MARK}|${ESCAPED})`, 'g')
 
-/** A decimal that is displayed in quotation marks. A long one keeps them: its two marks cancel each other. */
+/** Unquotes and marks a decimal. A decimal that SQLite would round stays quoted, with two marks that cancel out. */
 export function markedDecimal(text: string): string {
   return typeof heldNumber(text) === 'string' ? `${MARK}${MARK}"${text}"` : MARK + text
 }
 
-/** Puts the numbers of an object or list that SQLite would round into quotation marks. */
+/** Quotes and marks the numbers in a JSON object or list that SQLite would round. */
 export function withLongNumbersMarked(json: string): string {
   if (!MAY_BE_LONG.test(json)) return json
   return json.replaceAll(STRING_OR_NUMBER, (token) =>
@@ -27,7 +29,7 @@ export function withLongNumbersMarked(json: string): string {
   )
 }
 
-/** The text as it is displayed. */
+/** Converts marked JSON back to the displayed form. */
 export function stripMarks(text: string): string {
   if (!hasMarks(text)) return text
   return text

@@ -1,13 +1,16 @@
-/** Text such as 01e5 is more often hexadecimal bytes than a number. */
+/** Matches numeric text. Excludes forms such as 01e5, which are more often hexadecimal bytes. */
 const NUMBER = /^(?!\d+e\d)(-?)(\d+)(?:\.(\d+))?(?:[eE]([+-]?\d{1,4}))?$/
 const MAX_CHARACTERS = 10_000
 /** Added to the position of the decimal point, so that it always has five digits. */
 const POINT_BIAS = 50_000
 
-/** Text that sorts as the number does and is the same for all its spellings, however many digits it has. Null for non-numeric text. */
+/**
+ * Returns a string key that sorts in numeric order at any precision, and is equal for all spellings of a number.
+ * Returns null for non-numeric text.
+ */
 export function numberKey(value: string | number | bigint): string | null {
   const text = String(value)
-  // JSON has the infinite doubles of a schema as text.
+  // JSON has no infinity, so infinite doubles from a schema arrive as text.
   if (text === 'Infinity' || text === '-Infinity' || Number.isNaN(value)) return text === 'Infinity' ? '4' : '0'
   const match = text.length > MAX_CHARACTERS ? null : NUMBER.exec(text)
   if (match === null) return null
@@ -23,7 +26,10 @@ export function numberKey(value: string | number | bigint): string | null {
   return `1${POINT_BIAS - point}${digits.replaceAll(/\d/g, (digit) => String(9 - Number(digit)))}~`
 }
 
-/** Hexadecimal bytes can consist of decimal digits only, and are then a number. Those with letters are sorted among them, so that keys keep their order. */
+/**
+ * Returns a sort key for hexadecimal text. Hex without letters sorts as a number, so hex with letters must sort among
+ * the numbers for binary keys to keep their order.
+ */
 export function hexKey(text: string): string | null {
   if (text.length > MAX_CHARACTERS || text.length % 2 === 1 || !/^\d[\da-f]+$/.test(text)) return null
   const digits = text.replace(/^0+/, '')
@@ -31,8 +37,8 @@ export function hexKey(text: string): string | null {
 }
 
 /**
- * A number as SQLite holds it without loss: a 64-bit integer, or a double whose shortest form has the same value. Any other one stays text, which is
- * compared with all its digits.
+ * Converts numeric text to a 64-bit integer or a double if SQLite can hold it without loss. Otherwise returns the text,
+ * which is compared at full precision.
  */
 export function heldNumber(text: string): number | bigint | string {
   const number = Number(text)

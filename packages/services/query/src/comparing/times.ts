@@ -1,8 +1,8 @@
 const LAST_MS = Date.UTC(9999, 11, 31, 23, 59, 59, 999)
-/** The length of a time with milliseconds. */
+/** The length of a timestamp such as `2026-01-31 12:00:00.000`. */
 const MS_LENGTH = 23
 
-/** A time as the column `time` has it, in UTC: 2026-01-31 12:00:00.000. Null for an invalid timestamp. */
+/** Formats a timestamp for the `time` column, in UTC: 2026-01-31 12:00:00.000. Returns null if it is invalid. */
 export function sqlTime(ms: number): string | null {
   if (!(ms >= 0 && ms <= LAST_MS)) return null
   return new Date(ms).toISOString().slice(0, MS_LENGTH).replace('T', ' ')
@@ -12,8 +12,9 @@ const TIME =
   /^(\d{4}-(?:0[1-9]|1[0-2])-(?:0[1-9]|[12]\d|3[01]))(?:[ Tt]([01]\d|2[0-3])(?::([0-5]\d)(?::([0-5]\d)(?:\.(\d{1,12}))?)?)? ?(?:[Zz]|UTC|([+-])([01]\d)(?::?([0-5]\d))?)?)?$/
 
 /**
- * Text that sorts as the instant does and is the same for all its spellings: that of `sqlTime`, with further digits if it has any. It reads what SQLite and
- * ISO 8601 write. A time without a zone is in UTC, and a day is its midnight. Null for other text, and for days such as 2026-02-30.
+ * Converts an SQLite or ISO 8601 time to a key that sorts chronologically: the `sqlTime` format plus any further
+ * digits. The zone defaults to UTC, and the time of day to midnight. Returns null for other text, and for invalid dates
+ * such as 2026-02-30.
  */
 export function timeKey(text: string): string | null {
   const match = text[4] === '-' ? TIME.exec(text) : null
@@ -28,7 +29,10 @@ export function timeKey(text: string): string | null {
   return utc[4] === '-' ? `${utc.slice(0, 10)} ${utc.slice(11, 19)}.${fraction}` : null
 }
 
-/** The milliseconds since 1970 of such a text; NaN for any other. A time between two milliseconds is treated as their midpoint. */
+/**
+ * Parses a time that `timeKey` accepts into epoch milliseconds, or returns NaN. Any fraction of a millisecond counts as
+ * 0.5.
+ */
 export function parseTime(text: string): number {
   const key = timeKey(text)
   if (key === null) return Number.NaN

@@ -3,15 +3,18 @@ import type { RecordValue } from '@millrace/registry'
 import { parseValue } from '@millrace/registry/internal'
 import { isUtf8 } from 'node:buffer'
 
-/** Text, or the bytes if they are not text. It is used for headers, and for a key or value that has no schema and is not JSON. */
+/**
+ * Decodes bytes as text, or returns them unchanged if they are binary. Used for headers, and for keys and values that
+ * have no schema and are not JSON.
+ */
 export function textOrBytes(bytes: Uint8Array): string | Uint8Array {
   const text = decodeUtf8(bytes)
-  // Binary numbers are often valid UTF-8, but with control characters.
+  // Treat control characters as a sign of binary data, because binary numbers are often valid UTF-8.
   // oxlint-disable-next-line no-control-regex -- these are what is looked for
   return text === null || /[\0-\x08\x0e-\x1a\x1c-\x1f]/.test(text) ? bytes : text
 }
 
-/** Null for bytes that are not UTF-8. */
+/** Returns null if the bytes are not valid UTF-8. */
 export function decodeUtf8(bytes: Uint8Array): string | null {
   return isUtf8(bytes) ? asBuffer(bytes).toString() : null
 }
@@ -21,9 +24,9 @@ export function hexText(bytes: Uint8Array): string {
   return asBuffer(bytes).toString('hex')
 }
 
-/** The value of a text, or why it is not JSON. */
+/** Parses JSON, and returns either the value or the reason why the text is invalid. */
 export function parseJson(text: string): { readonly value: RecordValue } | { readonly problem: string } {
-  // Most text is recognised by its first character, without the cost of an exception.
+  // Rule out most non-JSON text by its first character, to avoid the cost of an exception.
   if (!/^\s*(?:[[{"\d-]|true|false|null)/.test(text)) return { problem: 'it begins with another character' }
   try {
     return { value: parseValue(text) }

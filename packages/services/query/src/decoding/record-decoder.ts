@@ -12,13 +12,13 @@ export type RecordPart = 'key' | 'value'
 
 /** A key or value, decoded losslessly. */
 export interface PartValue {
-  /** Null with the form `none`, and for the null of JSON or of a schema. */
+  /** The decoded value. Null if `form` is `none`, or if the data encodes a null. */
   readonly value: RecordValue
-  /** `none`: the record has no key or no value, or it could not be decoded. */
+  /** How the part was decoded. `none` means that it is absent or could not be decoded. */
   readonly form: 'schema' | 'json' | 'text' | 'bytes' | 'none'
-  /** Why it could not be decoded. A key has its bytes then, so that different keys stay different. */
+  /** Why decoding failed, or null. An undecodable key keeps its raw bytes, so that different keys stay distinct. */
   readonly error: string | null
-  /** The record's own text with the forms `json` and `text`, else null. */
+  /** The original text if `form` is `json` or `text`, otherwise null. */
   readonly source: string | null
 }
 
@@ -27,7 +27,7 @@ export interface DecodedPart {
   readonly decoder: DecoderName
   /** A sentence that explains why this decoder was chosen. */
   readonly why: string
-  /** Null if it was not written with a schema registry, or names its schema by a GUID. */
+  /** The schema's ID. Null if the part was written without a registry, or identifies its schema by GUID. */
   readonly schemaId: number | null
   /** JSON, or plain text with the decoders `text` and `hex`; null for a value that could not be decoded. */
   readonly text: string | null
@@ -35,20 +35,23 @@ export interface DecodedPart {
 }
 
 export interface DecodedRecord extends ConsumedRecord {
-  /** Null where the record has no key or no value. */
+  /** The decoded key and value. Each is null if the record lacks it. */
   readonly decoded: Readonly<Record<RecordPart, DecodedPart | null>>
 }
 
 export interface DecoderOptions {
-  /** Needed for records that were written with schemas. */
+  /** The schema registry, needed for records that were written with schemas. */
   readonly registry?: SchemaRegistry | null | undefined
-  /** Forces this decoder for all keys. Default: detected from the bytes of each. */
+  /** Forces this decoder for all keys. By default, the format of each key is detected. */
   readonly key?: DecoderName | undefined
-  /** Forces this decoder for all values. Default: detected from the bytes of each. */
+  /** Forces this decoder for all values. By default, the format of each value is detected. */
   readonly value?: DecoderName | undefined
-  /** Avro keys and values of the schema `bytes` begin with their length, as earlier releases wrote them. */
+  /** Whether keys and values with the Avro schema `bytes` have a length prefix, as earlier releases wrote them. */
   readonly bytesWithLength?: boolean | undefined
-  /** If the registry denies a schema: `throw` (default) stops the work, and `report` gives each such record the error, for lists that show every record. */
+  /**
+   * What to do if the registry denies access to a schema: `throw` (the default), or `report` the error on each affected
+   * record, for lists that show every record.
+   */
   readonly onForbidden?: 'throw' | 'report'
 }
 
@@ -70,7 +73,7 @@ const NOTHING: PartValue = { value: null, form: 'none', error: null, source: nul
 /** Reads the keys and values of records: with the schema that a record names, else as JSON, as text, or as bytes. */
 export class RecordDecoder {
   private readonly chosen: Readonly<Record<RecordPart, DecoderName | null>>
-  /** Null where a decoder without schemas was chosen. */
+  /** The schema decoders for keys and values. Each is null if a schemaless decoder was forced. */
   private readonly schemas: Readonly<Record<RecordPart, SchemaDecoder | null>>
 
   constructor({ registry = null, key, value, bytesWithLength = false, onForbidden = 'throw' }: DecoderOptions = {}) {
@@ -87,7 +90,10 @@ export class RecordDecoder {
     return this.chosen[part] !== null
   }
 
-  /** Loads the schemas that records need; undefined if there is nothing to wait for. Rejects if the registry is unavailable. */
+  /**
+   * Loads the schemas that the records need. Returns undefined if there is nothing to load. Rejects if the registry is
+   * unavailable.
+   */
   prepare(
     records: readonly ConsumedRecord[],
     parts: readonly RecordPart[] = ['key', 'value'],
@@ -118,12 +124,12 @@ export class RecordDecoder {
       : { ...NOTHING, error }
   }
 
-  /** The text of what `read` returns, and how it was found. Null where the record has no such part. */
+  /** Decodes a key or value to text, and reports which decoder was used. Returns null if the record lacks that part. */
   decode(record: ConsumedRecord, part: RecordPart): DecodedPart | null {
     return record[part] === null ? null : this.toDecodedPart(record, part, this.bySchema(record, part))
   }
 
-  /** The same for a caller that leaves keys and values without a schema as they are: null for those. */
+  /** Like `decode`, but returns null for a key or value without a schema. */
   decodeWithSchema(record: ConsumedRecord, part: RecordPart): DecodedPart | null {
     const result = this.bySchema(record, part)
     return result === null ? null : this.toDecodedPart(record, part, result)
@@ -140,7 +146,9 @@ export class RecordDecoder {
     return { decoder: chosen ?? decoder, why: chosen === null ? why : 'It was chosen.', schemaId, ...toText(found) }
   }
 
-  /** Decodes records as a whole. If the registry is unavailable, the error is in the parts that need it. */
+  /**
+   * Decodes the key and value of each record. If the registry is unavailable, the parts that need it carry the error.
+   */
   async decodeAll(records: readonly ConsumedRecord[]): Promise<readonly DecodedRecord[]> {
     await this.prepare(records)?.catch(() => {})
     return records.map((record) => ({

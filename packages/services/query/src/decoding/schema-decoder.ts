@@ -7,24 +7,27 @@ import { type SchemaKey, schemaKeyOf } from '@millrace/registry/internal'
 export type SchemaResult = {
   /** The id or the GUID of the schema; null if the record names none. */
   readonly schema: SchemaKey | null
-  /** Null if the schema is not known. */
+  /** The schema's type, or null if the schema is unknown. */
   readonly type: SchemaType | null
 } & ({ readonly value: RecordValue; readonly error: null } | { readonly error: string })
 
-/** The registry's response for a schema. `isUnknown`: it has none with this id or GUID. */
+/** The result of looking up a schema. `isUnknown` means that the registry has no schema with this ID or GUID. */
 type SchemaLookup =
   | { readonly type: SchemaType; readonly isOnlyForValues: boolean }
   | { readonly missing: string; readonly isUnknown: boolean; readonly denial?: RegistryError }
 
 /**
- * Binary data can look as if each record named another schema. After this many that do not exist, no further ones are
- * requested for similar records.
+ * After this many unknown schema IDs, lookups stop for similar records. Binary data can appear to have a different
+ * schema ID in every record.
  */
 const MAX_MISSING = 200
-/** A missing schema may be imported later, or permission to read it granted. */
+/** How long a failed lookup is cached. The schema may be imported later, or access to it granted. */
 const REFETCH_MS = 60_000
 
-/** The sizes of a 64-bit integer and a UUID. Those that begin with a zero look as if they named a schema: all numbers from 2^24 to 2^56 do. */
+/**
+ * The byte lengths of a 64-bit integer and a UUID. With a leading zero byte, these appear to carry a schema ID, as do
+ * all numbers from 2^24 to 2^56.
+ */
 const BINARY_LENGTHS: readonly number[] = [8, 16]
 
 /** A schema, and a record that names it. */
@@ -36,7 +39,7 @@ interface SchemaUse {
 interface SchemaDecoderOptions {
   readonly registry: SchemaRegistry | null
   readonly part: FormatContext['part']
-  /** The schema type that all must have. Null: any. */
+  /** The schema type that every record must have, or null to accept any type. */
   readonly type: SchemaType | null
   readonly bytesWithLength: boolean
   readonly onForbidden: 'throw' | 'report'
@@ -46,9 +49,9 @@ interface SchemaDecoderOptions {
 export class SchemaDecoder {
   private readonly options: SchemaDecoderOptions
   private readonly format: Format<RecordValue> | null
-  /** By `cacheKey`. */
+  /** The cached lookups, by `cacheKey`. */
   private readonly lookups = new Map<string, SchemaLookup>()
-  /** When the registry was last asked for each schema that is missing. */
+  /** The time of the last lookup of each missing schema. */
   private readonly missing = new Map<string, number>()
   /** The keys of `missing` are grouped here by the kind of record that named them. */
   private readonly missingByKind = new Map<string, Set<string>>()
@@ -67,7 +70,10 @@ export class SchemaDecoder {
       }) ?? null
   }
 
-  /** Loads the schemas that are missing; undefined if there are none. Rejects only if the registry is unavailable, or denies a schema. */
+  /**
+   * Loads the schemas that are not cached, or returns undefined if all are. Rejects only if the registry is unavailable
+   * or denies access.
+   */
   prepare(records: readonly ConsumedRecord[]): Promise<void> | undefined {
     const { registry, part } = this.options
     if (registry === null) return undefined
@@ -82,7 +88,10 @@ export class SchemaDecoder {
     return this.rejectDenied(records)
   }
 
-  /** A binary key can look as if it named the schema of another topic, which is no reason to stop. */
+  /**
+   * Rejects if access to a record's schema was denied. Binary keys are exempt, because they can match another topic's
+   * schema ID by chance.
+   */
   private rejectDenied(records: readonly ConsumedRecord[]): Promise<never> | undefined {
     const { part, onForbidden } = this.options
     if (onForbidden === 'report' || this.missing.size === 0) return undefined
@@ -102,7 +111,10 @@ export class SchemaDecoder {
     return !this.lookups.has(key) && this.missingOfSimilar(record).size < MAX_MISSING
   }
 
-  /** Records are similar by topic and binary length, so that binary keys do not hide the schemas of other keys. */
+  /**
+   * Returns the missing schemas of records with the same topic and binary length. Counting these separately keeps
+   * binary keys from using up the lookups of other keys.
+   */
   private missingOfSimilar(record: ConsumedRecord): Set<string> {
     const kind = `${BINARY_LENGTHS.indexOf(record[this.options.part]?.length ?? 0)} ${record.topic}`
     if (!this.missingByKind.has(kind)) this.missingByKind.set(kind, new Set())
@@ -134,7 +146,7 @@ export class SchemaDecoder {
         if (isRetriable(error)) {
           this.failure = message
           if (!this.missing.has(key)) throw error
-          // The cached responses apply until the registry is back.
+          // Keep using the cached results until the registry is back.
           for (const one of this.missing.keys()) this.missing.set(one, performance.now())
           continue
         }
@@ -146,7 +158,10 @@ export class SchemaDecoder {
     }
   }
 
-  /** A key such as 20,000,000 begins like a record of schema 1, which could decode the rest by chance. A registry that denies access changes nothing. */
+  /**
+   * Whether a key's apparent schema is registered only for values. A binary key such as 20,000,000 appears to use
+   * schema 1, which could decode it by chance. Returns false if the registry denies access.
+   */
   private async isOnlyForValues({ admin }: SchemaRegistry, key: SchemaKey, subject: string): Promise<boolean> {
     if (this.options.part !== 'key' || typeof key !== 'number') return false
     const versions = await admin.versionsWithId(key, subject).catch((error: unknown) => {
@@ -156,7 +171,7 @@ export class SchemaDecoder {
     return versions.length > 0 && versions.every((one) => one.subject.endsWith('-value'))
   }
 
-  /** Null for a key or value that was written without a schema, if it needs none. */
+  /** Decodes a key or value. Returns null if it has no schema and no schema type is forced. */
   decode(record: ConsumedRecord): SchemaResult | null {
     const { part, type } = this.options
     const bytes = record[part]
@@ -201,12 +216,12 @@ export class SchemaDecoder {
   }
 }
 
-/** The registry finds the context of a schema id by this subject. */
+/** Returns the subject from which the registry determines the context of a schema ID. */
 function topicSubject({ topic, part }: FormatContext): string {
   return `${topic}-${part}`
 }
 
-/** Topics can be in different contexts, where the same id means different schemas. */
+/** The key includes the topic, because topics in different registry contexts can use one ID for different schemas. */
 function cacheKey(schema: SchemaKey, { topic }: ConsumedRecord): string {
   return `${schema} ${topic}`
 }

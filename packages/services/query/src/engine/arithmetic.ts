@@ -1,4 +1,5 @@
-// Arithmetic gives PostgreSQL's result or an error. SQLite's own takes any text for 0, divides by zero to null, and drops fractions before `%`.
+// Arithmetic that returns PostgreSQL's result or throws. SQLite's built-in operators treat non-numeric text as 0,
+// return null for division by zero, and drop fractions before `%`.
 import { quoteForMessage } from '../comparing/comparison.ts'
 import type { SqlValue } from './messages.ts'
 
@@ -48,7 +49,7 @@ export function calculate(left: SqlValue, operator: ArithmeticOperator, right: S
 
 const NUMERIC = /^[+-]?(?:(?:\d+(?:\.\d*)?|\.\d+)(?:[eE][+-]?\d+)?|Infinity)$/
 
-/** Throws unless the value is null, a number, or text that is one as a whole. */
+/** Converts a value to a number. Throws unless it is null, a number or entirely numeric text. */
 export function toNumber(value: SqlValue): SqlNumber | null {
   if (value === null || typeof value === 'number' || typeof value === 'bigint') return value
   const text = typeof value === 'string' ? value.trim() : `x'${Buffer.from(value).toString('hex')}'`
@@ -57,7 +58,7 @@ export function toNumber(value: SqlValue): SqlNumber | null {
   return /^[+-]?\d{1,40}$/.test(text) && isInt64(BigInt(text)) ? BigInt(text) : Number(text)
 }
 
-/** Drops the fraction. Throws where SQLite's cast would give the nearest 64-bit integer. */
+/** Truncates a value to an integer. Throws on 64-bit overflow, where SQLite's cast would clamp. */
 export function toInteger(value: SqlValue): bigint | null {
   const number = toNumber(value)
   if (typeof number !== 'number') return number
@@ -75,7 +76,7 @@ export function roundDecimal(value: SqlValue, digits: SqlValue): SqlNumber | nul
   return scaled < 2 ** 53 ? Math.sign(Number(number)) * Number(`${Math.round(scaled)}e${-scale}`) || 0 : number
 }
 
-/** Keeps the fraction also for two integers. A quotient without one stays exact. */
+/** Divides without truncating, even for two integers. A whole quotient stays exact. */
 export function divideDecimals(left: SqlValue, right: SqlValue): SqlNumber | null {
   const [a, b] = [toNumber(left), toNumber(right)]
   const hasRemainder = typeof a === 'bigint' && typeof b === 'bigint' && b !== 0n && a % b !== 0n
@@ -91,7 +92,10 @@ function shiftCount(bits: bigint): bigint {
   return bits
 }
 
-/** Computes with the decimal digits, because with doubles 0.3 % 0.1 is almost 0.1. NaN if rounding would decide the result. */
+/**
+ * Computes a remainder in decimal, because with doubles 0.3 % 0.1 is almost 0.1. Returns NaN if the result depends on
+ * rounding.
+ */
 function decimalRemainder(a: number, b: number): number {
   for (let scale = 1; scale <= 1e15; scale *= 10) {
     const [x, y] = [Math.round(a * scale), Math.round(b * scale)]

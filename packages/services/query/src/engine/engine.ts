@@ -8,7 +8,7 @@ const PROGRAM = fileURLToPath(new URL('../query-engine.js', import.meta.url))
 
 export interface EngineOptions {
   readonly maxMemoryBytes: number
-  /** Kills the process at once. Its reason becomes the error of the pending requests. */
+  /** Aborting kills the process at once, and rejects pending requests with the abort reason. */
   readonly signal: AbortSignal
 }
 
@@ -23,7 +23,7 @@ export class Engine implements AsyncDisposable {
   private readonly options: EngineOptions
   private readonly waiting: PendingRequest[] = []
   private readonly ended: Promise<void>
-  /** A process that could not be started has no pid, and a signal for it could reach others. */
+  /** Kills the child only if it started. Without a pid, the signal could reach other processes. */
   private readonly kill = (): void => {
     if (this.child.pid !== undefined) this.child.kill('SIGKILL')
   }
@@ -54,7 +54,7 @@ export class Engine implements AsyncDisposable {
     return new Promise((resolve, reject) => {
       if (this.failure !== null) return reject(this.failure)
       this.waiting.push({ resolve, reject })
-      // If the process has exited or could not be started, an event reports why.
+      // Ignore send errors. If the process has exited or failed to start, its events report the cause.
       if (this.child.pid !== undefined) this.child.send({ name, ...payload }, () => {})
     })
   }

@@ -15,7 +15,7 @@ import { parseTime, timeKey } from '../comparing/times.ts'
 import { type ArithmeticOperator, calculate, divideDecimals, roundDecimal, toInteger, toNumber } from './arithmetic.ts'
 import type { SqlValue } from './messages.ts'
 
-/** The functions through which a rewritten statement compares and calculates. */
+/** The names of the SQL functions that replace comparisons and arithmetic in a rewritten statement. */
 export const FUNCTIONS = {
   '=': 'millrace_equal',
   '!=': 'millrace_unequal',
@@ -49,7 +49,9 @@ const COMPARISONS: readonly Operator[] = ['=', '!=', '<', '<=', '>', '>=']
 
 type AddFunction = (name: string, compute: (...values: SqlValue[]) => SqlValue) => void
 
-/** Registers the rules of `comparing/` with a database. SQLite takes the number of arguments of a function from its parameters. */
+/**
+ * Registers the rules of `comparing/` as SQL functions. Each function's arity is taken from its JavaScript parameters.
+ */
 export function addFunctions(db: DatabaseSync, onWarning: OnWarning): void {
   const add: AddFunction = (name, compute) =>
     db.function(name, { deterministic: true, useBigIntArguments: true }, compute)
@@ -74,7 +76,7 @@ export function addFunctions(db: DatabaseSync, onWarning: OnWarning): void {
   addOperators(add, onWarning)
   add(FUNCTIONS.sortKey, (value) => (typeof value === 'object' ? value : sortKey(value)))
   add(FUNCTIONS.crossKey, (value, side) => (typeof value === 'object' ? value : crossKey(value, side === 1n)))
-  // Equal values have the same one, but "007" and "7" have, too.
+  // Equal values share a join key, but so do some unequal values, such as "007" and "7".
   add(FUNCTIONS.joinKey, (value) =>
     typeof value === 'object' ? value : (keyBesideNumber(value) ?? `t${displayValue(value)}`),
   )
@@ -90,7 +92,7 @@ export function addFunctions(db: DatabaseSync, onWarning: OnWarning): void {
   add(FUNCTIONS.unranked, (value) => (typeof value === 'string' ? stripSortKey(value) : value))
 }
 
-/** Where SQLite would silently give null or 0, these fail or add a note. */
+/** Registers operators that fail or add a note where SQLite would silently return null or 0. */
 function addOperators(add: AddFunction, onWarning: OnWarning): void {
   const number = (value: SqlValue): SqlValue => toNumberWithNote(value, onWarning)
   add(FUNCTIONS.number, number)
@@ -143,7 +145,10 @@ function addOperators(add: AddFunction, onWarning: OnWarning): void {
   })
 }
 
-/** Long IDs and amounts are often strings in JSON. After rounding, different ones can be equal. */
+/**
+ * Converts a value to a number, and warns if it is rounded. JSON often holds long IDs and amounts as strings, and
+ * rounding can make them collide.
+ */
 function toNumberWithNote(value: SqlValue, onWarning: OnWarning): SqlValue {
   const number = toNumber(value)
   if (typeof value !== 'string' || value.length <= 15 || typeof number !== 'number') return number
@@ -158,7 +163,7 @@ function toNumberWithNote(value: SqlValue, onWarning: OnWarning): SqlValue {
 
 /** The Julian day of 1 January of the year 0, before which SQLite's results are undefined. */
 const FIRST_JULIAN_DAY = 1_721_059.5
-/** Comparisons read these zones, but SQLite reads only `Z` and `+01:00`. */
+/** Matches time zone forms that our comparisons accept but SQLite does not. SQLite reads only `Z` and `+01:00`. */
 const OTHER_ZONE = /:\d\d(?:\.\d+)? ?(?:UTC|[+-]\d\d(?:\d\d)?)$/
 
 /** Prepares the time for one of SQLite's date functions, and adds a note where SQLite would invent a date. */
@@ -179,7 +184,7 @@ function toTimeArgument(value: SqlValue, onWarning: OnWarning): SqlValue {
   return utc === null ? value : `${utc}Z`
 }
 
-/** What PostgreSQL's `->>` gives for the JSON of a field: `true` and `1.50`, where SQLite's gives 1 and 1.5. */
+/** Converts a field's JSON to text as PostgreSQL's `->>` does: `true` and `1.50`, where SQLite returns 1 and 1.5. */
 function fieldText(json: SqlValue): string | null {
   if (typeof json !== 'string' || json === 'null') return null
   return json.startsWith('"') ? (JSON.parse(json) as string) : stripMarks(json)
@@ -193,17 +198,17 @@ function toCondition(value: SqlValue): SqlValue {
   )
 }
 
-/** A user who converts milliseconds since 1970 to seconds or minutes wants no fraction. */
+/** Whether a division appears to convert epoch milliseconds to seconds or minutes, where truncation is intended. */
 function isTimeUnit(dividend: bigint, divisor: bigint): boolean {
   return dividend >= 10n ** 12n && divisor % 1_000n === 0n
 }
 
-/** SQLite writes a double with 15 digits. */
+/** Whether a double loses precision when SQLite converts it to text with 15 digits. */
 function isRoundedAsText(value: SqlValue): boolean {
   return typeof value === 'number' && Number(value.toPrecision(15)) !== value
 }
 
-/** A JavaScript number would be a double for SQLite. */
+/** Returns a bigint, because SQLite would treat a JavaScript number as a double. */
 function toSqlBoolean(isTrue: boolean): bigint {
   return isTrue ? 1n : 0n
 }
@@ -216,22 +221,28 @@ function toText(value: Scalar | Uint8Array): string {
   return typeof value === 'object' ? Buffer.from(value).toString() : String(displayValue(value))
 }
 
-/** Bytes come after all other values. */
+/** Byte arrays sort after all other values. */
 function orderWithBytes(a: Scalar | Uint8Array, b: Scalar | Uint8Array): number {
   if (typeof a !== 'object') return -1
   return typeof b === 'object' ? Buffer.compare(a, b) : 1
 }
 
-/** The number 9.5 equals the texts "9.50" and "9.500", which differ. So `in` needs a second key, by which only text on one side meets a number on the other. */
+/**
+ * Returns a second key for `in`, which matches only text against a number. One key is not enough: the number 9.5 equals
+ * both "9.50" and "9.500", but those texts differ from each other.
+ */
 function crossKey(value: Scalar, isLeft: boolean): string {
   const key = keyBesideNumber(value)
   return key === null ? sortKey(value) : `${(typeof value === 'string') === isLeft ? 'a' : 'b'}${key}`
 }
 
-/** Comes before all characters of text. */
+/** A separator that sorts before any character of ordinary text. */
 const SEPARATOR = '\u0001'
 
-/** The sort key with the value itself appended, so that SQLite's own `min` and `max` choose the value, and with it the other columns of its row. */
+/**
+ * Prefixes a value with its sort key. SQLite's built-in `min` and `max` then pick the right value, and the other
+ * columns of its row.
+ */
 function withSortKey(value: Scalar): string {
   const key = sortKey(value)
   if (typeof value !== 'string') return `${key}${SEPARATOR}${typeof value === 'bigint' ? 'i' : 'r'}${value}`

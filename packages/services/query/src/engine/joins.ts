@@ -7,8 +7,9 @@ import { joinKeySql } from './rewriting/terms.ts'
 type Index = readonly string[]
 
 /**
- * Rewrites a statement whose joins must not compare all pairs of records. Where SQLite would build an index of columns, the topics get one of the keys
- * that equal values share. A subquery can have no such index, so a join that needs one there stays as it is.
+ * Rewrites a statement so that its joins use indexes instead of comparing all pairs of records. Where SQLite would
+ * build an automatic index, the topics get an index on the join keys. Subqueries cannot be indexed this way, so such
+ * joins are not rewritten.
  */
 export function rewriteWithIndexes(
   db: DatabaseSync,
@@ -22,7 +23,8 @@ export function rewriteWithIndexes(
     return terms === undefined ? [] : [terms.map((term) => term.slice(0, -2).toLowerCase())]
   })
   const native = rewriteStatement(sql, new Set(needed.flat()), new Set(), names)
-  // SQLite builds none for a subquery that runs for each record, such as that for the last record of its key.
+  // Index `key` for correlated subqueries, such as "the last record of this key". SQLite builds no automatic index for
+  // them.
   const helpful = plain.some((step) => step.startsWith('CORRELATED')) && !needed.flat().includes('key') ? [['key']] : []
   if (native.inexactJoins.length === 0 && helpful.length === 0) return native
   const possible = [...(native.inexactJoins.length === 0 ? [] : needed), ...helpful].filter((index) =>
@@ -57,7 +59,7 @@ function explainPlan(db: DatabaseSync, sql: string): readonly string[] {
     .map(({ detail }) => String(detail))
 }
 
-/** The name of a topic follows. */
+/** Returns the prefix of an index's name. The caller appends the topic. */
 function indexName(index: Index): string {
   return `keys of ${index.join()} in `
 }

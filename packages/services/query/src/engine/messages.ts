@@ -1,6 +1,6 @@
 import type { ResultNote } from '../notes.ts'
 
-/** A value of SQLite. Integers that a number does not hold exactly are bigints. */
+/** An SQLite value. Integers outside JavaScript's safe range are bigints. */
 export type SqlValue = null | number | bigint | string | Uint8Array
 
 /** The approximate memory size of a row. */
@@ -17,7 +17,7 @@ export type Column = (typeof COLUMNS)[number]
 
 export type TopicRow = readonly (string | number | null)[]
 
-/** For the declared name of a field, its other names in the records that were read. */
+/** Maps the declared name of a field to the other names under which it appears in the decoded records. */
 export type ShownNames = ReadonlyMap<string, ReadonlySet<string>>
 
 /** The requests to the SQLite process. It responds to each, in order. */
@@ -32,9 +32,9 @@ export interface Requests {
     readonly ask: { readonly sql: string; readonly maxRowBytes?: number; readonly names?: ShownNames }
     readonly answer: { readonly columns: readonly string[] }
   }
-  /** The next rows of the statement, at most `max`. None are left after an empty response. */
+  /** Returns up to `max` more rows. An empty response ends the result. */
   next: { readonly ask: { readonly max: number }; readonly answer: readonly (readonly SqlValue[])[] }
-  /** What is known so far about the result of the statement. */
+  /** Returns the notes collected so far about the result. */
   notes: { readonly ask: object; readonly answer: readonly ResultNote[] }
   /** Removes the rows of a topic. */
   clear: { readonly ask: { readonly topic: string }; readonly answer: null }
@@ -42,7 +42,7 @@ export interface Requests {
 
 export type CheckResult =
   | { readonly is: 'good' }
-  /** A table that does not exist yet. */
+  /** The statement uses a table that has not been created yet. */
   | { readonly is: 'missing'; readonly table: string }
   /** The text has more than one statement, or one that is not a query. */
   | { readonly is: 'several' | 'no-query' }

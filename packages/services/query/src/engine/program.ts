@@ -1,5 +1,5 @@
-// Runs in its own process, which is killed when a statement takes too long: nothing else interrupts SQLite in the middle of one, and a busy thread
-// cannot be stopped.
+// Runs SQLite in a separate process, which is killed if a statement takes too long. There is no other way to interrupt
+// a statement, and a busy thread cannot be stopped.
 import { writeFileSync } from 'node:fs'
 import type { DatabaseSync, StatementSync } from 'node:sqlite'
 import { Worker } from 'node:worker_threads'
@@ -27,13 +27,13 @@ import { Spellings } from './spellings.ts'
 
 const { DatabaseSync: Database } = process.getBuiltinModule('node:sqlite')
 
-/** The view with the statement of the user. No topic can have this name. */
+/** The name of the view that wraps the user's statement. No topic can have this name. */
 const RESULT = 'the result'
 const MAX_RESPONSE_BYTES = 4e6
 const MAX_ROW_BYTES = 150e6
-/** Several rows in one statement take half the time. */
+/** Inserting several rows per statement halves the load time. */
 const ROWS_PER_INSERT = 20
-/** With more records, a join must not compare all pairs. */
+/** Above this many records, joins must use an index instead of comparing all pairs. */
 const MAX_WITHOUT_INDEX = 1_000
 
 /** Handles the requests of the parent process. */
@@ -52,11 +52,14 @@ export function serve(): void {
     process.send?.(answer)
   })
   process.on('disconnect', () => process.exit())
-  // Ctrl-C in a terminal is for the parent, which decides how this process exits.
+  // Ignore terminal signals such as Ctrl-C. The parent handles them, and decides how this process exits.
   for (const signal of ['SIGINT', 'SIGHUP']) process.on(signal, () => {})
 }
 
-/** Kills this process when it needs too much memory, or when its parent has exited, which this thread would not notice during a statement. */
+/**
+ * Starts a watchdog that kills this process if it uses too much memory or its parent exits. The main thread cannot
+ * check while a statement runs.
+ */
 function watch(maxMemoryBytes: number): void {
   const code = `
     const { workerData: { max, parent } } = require('node:worker_threads')
@@ -68,12 +71,15 @@ function watch(maxMemoryBytes: number): void {
   new Worker(code, { eval: true, workerData: { max: maxMemoryBytes, parent: process.ppid } }).unref()
 }
 
-/** A statement can exhaust a container's memory between two checks. The OOM killer should then choose this process, and not the node. */
+/**
+ * Makes the OOM killer choose this process over the node. A statement can exhaust a container's memory between two
+ * watchdog checks.
+ */
 function raiseOomScore(): void {
   try {
     writeFileSync('/proc/self/oom_score_adj', '1000', { flag: 'r+' })
   } catch {
-    // Other systems have no such file.
+    // The file exists only on Linux.
   }
 }
 
@@ -88,11 +94,13 @@ class Program {
   private maxRowBytes = MAX_ROW_BYTES
   private spellings: Spellings | null = null
   private notes: ResultNote[] = []
-  /** The kinds of warning that have a note. A harmless one must not hide another. */
+  /**
+   * The kinds of warning already reported. Each kind gets a note, so that a harmless warning cannot hide a serious one.
+   */
   private readonly warnedKinds = new Set<string>()
 
   constructor() {
-    // Large sorts stay in memory, whose size is watched, and do not fill the disk.
+    // Keep large sorts in memory, where the memory limit applies, so that they cannot fill the disk.
     this.db.exec('pragma temp_store = memory; pragma journal_mode = off')
     addFunctions(this.db, (sentence, kind) => {
       if (!this.warnedKinds.has(kind)) this.inexact(sentence())
@@ -127,7 +135,7 @@ class Program {
     },
   }
 
-  /** Only a query can define a view, so what passes here neither writes nor attaches anything. */
+  /** Compiles the statement as a view. Only a query can define a view, so this rules out writes and `attach`. */
   private check(sql: string): CheckResult {
     const whole = asView(sql)
     try {
@@ -173,7 +181,7 @@ class Program {
     this.notes.push({ kind: 'inexact', message })
   }
 
-  /** The statement with the rules of `comparing/`. */
+  /** Rewrites the statement to apply the rules of `comparing/`. */
   private rewrite(sql: string, names: ShownNames): string {
     try {
       const found =
@@ -205,7 +213,7 @@ class Program {
     }
   }
 
-  /** The view gives each column a name of its own. */
+  /** Starts the statement and returns its column names, which the view makes unique. */
   private run(sql: string, names: ShownNames): readonly string[] {
     this.rows?.return?.()
     this.notes = []
@@ -233,7 +241,7 @@ class Program {
       const row = value as Record<string, SqlValue>
       const values = this.columns.map((name) => displayValue(row[name] ?? null))
       const bytes = sizeOfRow(values)
-      // The caller must have room for it, too.
+      // Limit the row size, because the parent process must hold the row in memory too.
       if (bytes > MAX_ROW_BYTES) throw new Error(`A row of the result has more than ${MAX_ROW_BYTES / 1e6} MB.`)
       if (bytes > this.maxRowBytes) {
         const message = `The result ends before a row of more than ${this.maxRowBytes / 1e6} MB. Select less data in the statement.`

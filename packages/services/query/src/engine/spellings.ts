@@ -5,18 +5,18 @@ import { type Token, tokenize } from '../tokens.ts'
 import type { SqlValue } from './messages.ts'
 
 const WHOLE_ROWS = /^(?:distinct|union|intersect|except|using|natural)$/
-/** Their results do not show how the other side is written. */
+/** Set operators whose result shows only the left side's spelling of a value. */
 const ONE_SIDED = /^(?:intersect|except)$/
 
 /**
- * `select distinct`, `union` and their like compare whole rows, and have no expression that could be rewritten. That is only wrong where a value has several
- * spellings, so this looks for a column of the result that has them.
+ * Detects result columns in which equal values may be spelled differently. `select distinct`, `union` and similar
+ * clauses compare whole rows and cannot be rewritten, so they would treat such values as different.
  */
 export class Spellings {
   private readonly word: string
-  /** For each column, how its first time and its first numbers are written. */
+  /** The formats of the first time and the first numbers seen in each column. */
   private readonly forms = new Map<string, string>()
-  /** Whether the result does not show all that was compared. */
+  /** Whether some compared values never appear in the result, and so cannot be checked. */
   private readonly isHidden: boolean
   private isMixed = false
 
@@ -25,7 +25,7 @@ export class Spellings {
     this.isHidden = isHidden
   }
 
-  /** Null for a statement without these words. */
+  /** Returns null if the statement has no clause that compares whole rows. */
   static of(sql: string): Spellings | null {
     const found = findKeywords(tokenize(sql))
     const first = found.find(({ isHidden }) => isHidden) ?? found[0]
@@ -53,20 +53,20 @@ export class Spellings {
 
 function findKeywords(tokens: readonly Token[]): readonly { readonly word: string; readonly isHidden: boolean }[] {
   const words = tokens.map(({ kind, text }) => (kind === 'name' || kind === 'sign' ? text : ''))
-  // The word before each open parenthesis.
+  // A stack with the word before each unclosed parenthesis.
   const around: (string | undefined)[] = []
   return words.flatMap((word, at) => {
     if (word === '(') around.push(words[at - 1])
     if (word === ')') around.pop()
     if (!WHOLE_ROWS.test(word) || (word === 'distinct' ? words[at - 1] !== 'select' : words[at + 1] === 'all'))
       return []
-    // For `in` and `exists` it does not matter how often a value is there.
+    // Duplicates do not matter inside `in` and `exists`.
     const isInner = around.length > 0 && !/^(?:in|exists)$/.test(around.at(-1) ?? '')
     return { word, isHidden: isInner || ONE_SIDED.test(word) }
   })
 }
 
-/** Equal values of one form are written alike. */
+/** Returns a value's kind and format. Two equal values with the same format have the same spelling. */
 function classifyValue(value: SqlValue): readonly [kind: string, form: string] | readonly [] {
   if (typeof value === 'object') return []
   if (typeof value !== 'string') return ['number', 'number']

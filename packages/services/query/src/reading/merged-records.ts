@@ -9,25 +9,36 @@ interface MergeOptions {
   /** The result ends with the record that reaches this many bytes. Default: no limit. */
   readonly maxBytes?: number | undefined
   readonly signal?: AbortSignal | undefined
-  /** Returns what is kept of a record until all were read: itself, or only its position and timestamp. Throws to stop. */
+  /**
+   * Decides what stays in memory until reading ends: the whole record, or only its position and timestamp. May throw to
+   * abort.
+   */
   readonly keep?: ((record: ConsumedRecord) => ConsumedRecord) | undefined
 }
 
-/** Records in timestamp order; those of a partition in offset order. */
+/** Records merged by timestamp. Within a partition, they stay in offset order. */
 export interface MergedRecords {
   readonly records: readonly ConsumedRecord[]
-  /** What is left of the ranges: the records before the newest ones, or after the oldest ones. */
+  /** The parts of the ranges that the result does not cover. */
   readonly rest: readonly OffsetRange[]
   /** Whether `maxBytes` has left records out. */
   readonly isFull: boolean
 }
 
-/** This multiple of the result's size stays in memory. Of further records only the positions are kept, and the chosen ones are fetched again. */
+/**
+ * Up to this multiple of the result's size is kept in memory. Beyond that only positions are kept, and the selected
+ * records are fetched again.
+ */
 const KEPT_RESULTS = 3
-/** After this many bytes of partitions that have enough, the others are read without them. */
+/**
+ * After this many bytes from partitions that already have enough records, reading continues without those partitions.
+ */
 const MAX_WASTED_BYTES = 4e6
 
-/** The newest or oldest records of partitions together. Reads little more than these, also where compaction and transactions leave gaps. */
+/**
+ * Reads the newest or oldest records across partitions. Fetches little extra, even where compaction and transactions
+ * leave gaps.
+ */
 export async function readMerged(
   client: Client,
   ranges: readonly OffsetRange[],
@@ -52,7 +63,7 @@ export async function readMerged(
     taken = withinBytes(all.slice(0, count), maxBytes)
     const counts = Map.groupBy(taken, ({ record }) => record.partition)
     for (const one of partitions) one.taken = counts.get(one.range.partition)?.length ?? 0
-    // Where all records are taken, the next ones could belong to the result, too.
+    // Keep reading partitions whose records were all selected, because their next records may belong to the result too.
     open = partitions.filter((one) => !one.isAtEnd && one.taken === one.records.length)
     if (taken.reduce((sum, { bytes }) => sum + bytes, 0) >= maxBytes)
       open = open.filter((one) => one.records.at(-1) !== taken.at(-1))
@@ -74,7 +85,7 @@ interface Round extends Pick<MergeOptions, 'signal'> {
   readonly keep: (record: ConsumedRecord) => ConsumedRecord
 }
 
-/** Reads the next window of each partition, until it ends or the partition has enough. */
+/** Reads the next window of each partition, stopping early once a partition has enough records. */
 async function readWindows(
   client: Client,
   partitions: readonly PartitionRecords[],
@@ -101,7 +112,7 @@ async function readWindows(
   for (const one of partitions) one.endWindow()
 }
 
-/** The records with their data. Those that were deleted meanwhile are left out. */
+/** Refetches the records whose data was dropped. Records that have since been deleted are omitted. */
 async function readAgain(
   client: Client,
   records: readonly ConsumedRecord[],
@@ -123,8 +134,8 @@ interface Timed {
 }
 
 /**
- * The order in which a merge takes records of several partitions, each of which begins with its newest or oldest one. A partition keeps its order where its timestamps go
- * back: a record waits for those before it.
+ * Merges partitions by timestamp, newest or oldest first. Each input list must start at that side, and keeps its order
+ * even where its timestamps are out of order.
  */
 export function mergeOrder<T extends Timed>(partitions: readonly (readonly T[])[], side: Side): readonly T[] {
   const sign = side === 'newest' ? -1 : 1

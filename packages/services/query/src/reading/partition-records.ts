@@ -2,43 +2,50 @@ import type { ConsumedRecord } from '@millrace/client'
 import type { OffsetRange, Side } from './ranges.ts'
 import { recordBytes } from './sizes.ts'
 
-/** A record with its size, which is also known after its data was dropped. */
+/** A record and its original size, which stays available after its data is dropped. */
 export interface SizedRecord {
   readonly record: ConsumedRecord
   readonly timestamp: number
   readonly bytes: number
 }
 
-/** How many records the result has, and how many bytes one window may add. */
+/** The number of records wanted, and the bytes that one window may add. */
 export interface Budget {
   readonly count: number
   readonly bytes: number
 }
 
-/** How much more is read where the records did not suffice. */
+/** The factor by which the window grows if it had too few records. */
 const GROWTH = 4
 /** Reading this many unneeded records is cheaper than another request. */
 const SPARE_RECORDS = 1_000
 
 /**
- * The records that were read of one partition, from its end on for the newest ones. They are read in windows of offsets, which grow over gaps. A window with too
- * many records or bytes is aborted. Its first records are the oldest ones; for the newest ones it is of no use, and a smaller one is tried.
+ * Collects the newest or oldest records of one partition. It reads windows of offsets, which grow to get across gaps.
+ *
+ * A window that exceeds the budget is cut short, which leaves only its oldest records. If the newest are wanted, these
+ * are discarded and a smaller window is tried.
  */
 export class PartitionRecords {
   readonly range: OffsetRange
-  /** Beginning with those that are taken first. */
+  /** The records read so far, in the order in which the merge takes them. */
   readonly records: SizedRecord[] = []
   taken = 0
   private readonly side: Side
-  /** Where the next window begins: it lies before this offset for the newest records. */
+  /**
+   * The boundary of the next window: its start when reading the oldest records, and its end when reading the newest.
+   */
   private cursor: number
   private size: number
   private window: OffsetRange
   private found: SizedRecord[] = []
   private budget = { count: 0, bytes: 0 }
-  /** The first record of the window that exceeded the budget. */
+  /** The offset of the first record in this window that did not fit the budget. */
   private refused: number | null = null
-  /** The same of an earlier window. Later ones go at most half of the way to it, so that they do not grow over it again. */
+  /**
+   * The `refused` offset of an earlier window. Later windows go at most halfway to it, so that they do not overflow
+   * again.
+   */
   private crowded = Number.POSITIVE_INFINITY
 
   constructor(range: OffsetRange, side: Side, size: number) {
@@ -58,7 +65,7 @@ export class PartitionRecords {
     this.found = []
     this.refused = null
     if (this.side === 'oldest') {
-      // One more shows whether anything is left.
+      // Read one extra record to find out whether any are left.
       this.budget = { count: count - this.records.length + 1, bytes }
       this.window = { ...range, start: cursor, end: Math.min(range.end, cursor + size) }
       return
@@ -68,13 +75,13 @@ export class PartitionRecords {
     this.window = { ...range, start: Math.max(range.start, cursor - size, half), end: cursor }
   }
 
-  /** What is still to be read of the window. */
+  /** The unread part of the current window. */
   get unread(): OffsetRange {
     const last = this.found.at(-1)
     return last === undefined ? this.window : { ...this.window, start: last.record.offset + 1 }
   }
 
-  /** Returns whether it fits the budget. The first record always does. */
+  /** Adds a record, or returns false if it exceeds the budget. The first record always fits. */
   add(record: ConsumedRecord, keep: (record: ConsumedRecord) => ConsumedRecord): boolean {
     if (this.found.length >= this.budget.count || (this.budget.bytes <= 0 && this.found.length > 0)) {
       this.refused ??= record.offset

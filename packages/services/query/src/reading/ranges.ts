@@ -4,20 +4,20 @@ import { type Client, type ConsumedRecord, KafkaError, type StartPosition, type 
 /** Which end of the ranges is read. */
 export type Side = 'newest' | 'oldest'
 
-/** The offsets of a partition from `start` to before `end`. Some of them may have no record. */
+/** The offsets of a partition from `start` (inclusive) to `end` (exclusive). Some of them may have no record. */
 export interface OffsetRange extends TopicPartition {
   readonly start: number
   readonly end: number
 }
 
-/** Where to read in a topic. The end is that of the committed records at the time of the call. */
+/** The part of a topic to read. Reading never goes past the records that were committed at the time of the call. */
 export interface TopicBounds {
   readonly from?: StartPosition | undefined
   /** Reading stops before this offset, or before the first record at or after this time. */
   readonly to?: StartPosition | undefined
-  /** Default: all. */
+  /** The partitions to read. Default: all. */
   readonly partitions?: readonly number[] | undefined
-  /** Whether partitions without a leader are left out. Default: they are an error. */
+  /** Whether to skip partitions without a leader. By default, they cause an error. */
   readonly onlyLed?: boolean | undefined
 }
 
@@ -67,7 +67,7 @@ function withoutLeader({ topic, partition }: TopicPartition): MillraceError {
   })
 }
 
-/** Null for a partition that has lost its leader. */
+/** Looks up an offset for each range. The offset is null if the partition has lost its leader. */
 async function listOffsets(
   admin: Client['admin'],
   ranges: readonly OffsetRange[],
@@ -78,13 +78,17 @@ async function listOffsets(
   if ('offset' in position) return ranges.map(() => position.offset)
   const found = await admin.partitionOffsets(ranges, { timestamp: position.timestamp })
   if (!found.includes(null)) return found
-  // No offset means that no record is that recent, or that there is no leader. The response is trusted once a leader was seen.
+  // A null offset means either that no record is that recent, or that there is no leader. Confirm the leader, then look
+  // up again.
   const led = await admin.partitionOffsets(ranges, 'earliest')
   const again = await admin.partitionOffsets(ranges, { timestamp: position.timestamp })
   return ranges.map(({ end }, at) => found[at] ?? again[at] ?? (led[at] === null ? null : end))
 }
 
-/** Offsets and records are requested by topic name. They only belong together if the topic ID is unchanged afterwards. */
+/**
+ * Throws if the topic was recreated. Requests identify it by name, so offsets and records could come from different
+ * topics.
+ */
 export async function checkSameTopic({ admin }: Client, topic: string, topicId: string): Promise<void> {
   if ((await admin.describeTopic(topic)).topicId === topicId) return
   throw new MillraceError('REQUEST_REFUSED', `The topic ${topic} was deleted and recreated while it was being read.`, {
@@ -92,18 +96,21 @@ export async function checkSameTopic({ admin }: Client, topic: string, topicId: 
   })
 }
 
-/** How many offsets the ranges have, which is at least the number of their records. */
+/** Counts the offsets in the ranges, which is an upper bound on their records. */
 export function countOffsets(ranges: readonly OffsetRange[]): number {
   return ranges.reduce((sum, { start, end }) => sum + end - start, 0)
 }
 
 interface ReadOptions {
   readonly signal?: AbortSignal | undefined
-  /** How many records of a partition will be used, if that is less than its range may have. */
+  /** The most records that the caller will use from a partition. This reduces the fetch size. */
   readonly maxRecords?: number
 }
 
-/** Reads the committed records of ranges, in batches of one partition each. What was deleted meanwhile is left out. Stops early when `signal` is aborted. */
+/**
+ * Reads the committed records of the ranges, yielding one partition's batch at a time. Skips records deleted meanwhile,
+ * and stops when `signal` is aborted.
+ */
 export async function* readRanges(
   client: Client,
   ranges: readonly OffsetRange[],
@@ -118,7 +125,7 @@ export async function* readRanges(
     until: 'end',
     onOutOfRange: 'earliest',
     prefetchBytes: BUDGETS.readAheadBytes,
-    // For a few records, fetch few bytes, too.
+    // Use a small fetch size if only a few records are needed.
     maxPartitionBytes: Math.min(
       MAX_PARTITION_BYTES,
       Math.max(...assign.map(({ from, to }) => bytesFor(Math.min(maxRecords, to - from.offset)))),
@@ -129,7 +136,7 @@ export async function* readRanges(
 }
 
 const MAX_PARTITION_BYTES = 1 << 20
-/** More than most records have. */
+/** A generous estimate of a record's size. */
 const LIKELY_RECORD_BYTES = 1_000
 
 function bytesFor(records: number): number {

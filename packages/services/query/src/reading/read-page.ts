@@ -11,8 +11,11 @@ export type Offsets = Readonly<Record<number, number>>
 export interface PageRequest {
   readonly topic: string
   /**
-   * The newest or oldest ones, half before and half after a time, or the next ones after or before a page. `after` and `before` take the offsets that a page has
-   * returned. Partitions that are missing in `after` are new, and read from their first record. So are all if the topic was recreated, which `topicId` reveals.
+   * Where the page is: at the newest or oldest records, centered on a time, or `after` or `before` the offsets that
+   * another page returned.
+   *
+   * A partition that is missing from `after` is new, and is read from its start. If `topicId` shows that the topic was
+   * recreated, all partitions are read from their start.
    */
   readonly at:
     | 'newest'
@@ -20,7 +23,7 @@ export interface PageRequest {
     | { readonly timeMs: number }
     | { readonly after: Offsets; readonly topicId?: string }
     | { readonly before: Offsets }
-  /** Default: all. */
+  /** The partitions to read. Default: all. */
   readonly partitions?: readonly number[] | undefined
   readonly count: number
   /** The page ends with the record that reaches this many bytes. Default 8 MB, or less in a process with little memory. */
@@ -32,21 +35,21 @@ export interface PageRequest {
 export interface RecordPage {
   readonly topicId: string
   readonly records: readonly ConsumedRecord[]
-  /** For `at: { before }`: the older records are before these offsets. */
+  /** Pass these offsets as `at: { before }` to get the next older page. */
   readonly before: Offsets
-  /** For `at: { after }`: the newer records begin at these offsets. */
+  /** Pass these offsets as `at: { after }` to get the next newer page. */
   readonly after: Offsets
   readonly hasOlder: boolean
   readonly hasNewer: boolean
-  /** Whether it has fewer records than were asked for, because they are large. */
+  /** Whether the page reached `maxBytes` before it had the requested number of records. */
   readonly isFull: boolean
   /** Partitions whose records are missing, because they have no leader. */
   readonly withoutLeader: readonly number[]
-  /** About open transactions that hide the records after those of the page. */
+  /** Notes about open transactions that hide records after this page. */
   readonly notes: readonly ResultNote[]
 }
 
-/** The position of a partition that had no leader: its end, as soon as that is known. */
+/** The placeholder position of a leaderless partition. It resolves to the end offset once there is a leader. */
 const UNKNOWN = -1
 
 /** Reads a page of a topic. Only committed records are read. */
@@ -88,13 +91,13 @@ async function heldNotes({ admin }: Client, ranges: readonly OffsetRange[]): Pro
   return transactionNotes(ranges, written, await admin.partitionOffsets(ranges, 'last-stable'))
 }
 
-/** The offsets of a deleted topic are meaningless in a recreated one. */
+/** Discards the `after` offsets if the topic was recreated, because they belong to the old topic. */
 function resolvePosition(topicId: string, at: PageRequest['at']): PageRequest['at'] {
   const isOld = typeof at === 'object' && 'after' in at && (at.topicId ?? topicId) !== topicId
   return isOld ? 'oldest' : at
 }
 
-/** When they have a leader again, they resume where they were. */
+/** Carries over the positions of leaderless partitions, so that they resume there once they have a leader. */
 function leaderlessOffsets(partitions: readonly number[], at: PageRequest['at']): Offsets {
   const given = typeof at === 'string' || 'timeMs' in at ? {} : 'after' in at ? at.after : at.before
   const otherwise = at === 'oldest' || (typeof at === 'object' && 'after' in at) ? 0 : UNKNOWN
@@ -138,7 +141,7 @@ async function readAt(
   }
 }
 
-/** What is before offsets and what begins with them. Partitions without an offset are split at their start or end. */
+/** Splits each range in two at its partition's offset. A range without an offset is split at its start or end. */
 function splitAt(
   ranges: readonly OffsetRange[],
   offsets: Offsets,

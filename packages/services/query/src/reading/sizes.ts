@@ -8,14 +8,14 @@ export function recordBytes({ key, value, headers }: ConsumedRecord): number {
   return bytes
 }
 
-/** Only the position and the timestamp of a record. */
+/** Strips a record's key, value and headers, leaving its position and timestamp. */
 export function withoutData(record: ConsumedRecord): ConsumedRecord {
   return { ...record, key: null, value: null, headers: [] }
 }
 
-/** A record is a view of all the bytes with which it was fetched, which would stay in memory. */
+/** Copies a record's bytes, so that keeping the record does not pin its whole fetch response in memory. */
 export function copyRecord(record: ConsumedRecord): ConsumedRecord {
-  // The `slice` of a Buffer copies nothing, and `Buffer.from` shares a pool.
+  // Use Uint8Array's `slice`: Buffer's does not copy, and `Buffer.from` allocates from a shared pool.
   const copy = (bytes: Uint8Array | null): Uint8Array | null =>
     bytes === null ? null : Uint8Array.prototype.slice.call(bytes)
   return {
@@ -27,12 +27,15 @@ export function copyRecord(record: ConsumedRecord): ConsumedRecord {
 }
 
 const PIECE_RECORDS = 2_000
-/** A piece is in memory as bytes, as text and as a message, and the next one is read meanwhile. */
+/**
+ * A chunk gets only a fraction of the memory budget, because it is held as bytes, text and a message while the next
+ * chunk is read.
+ */
 const PIECES_IN_BUDGET = 8
 
 type Batch = readonly ConsumedRecord[]
 
-/** The records of batches in pieces that are decoded together: neither many records nor many bytes. */
+/** Regroups batches into chunks for decoding, limited by record count and by size. */
 export async function* chunkRecords(batches: AsyncIterable<Batch> | Iterable<Batch>): AsyncGenerator<Batch> {
   const maxBytes = BUDGETS.readAheadBytes / PIECES_IN_BUDGET
   let piece: ConsumedRecord[] = []

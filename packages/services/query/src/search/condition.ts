@@ -16,14 +16,14 @@ type Read = (record: RecordView, form?: 'text') => Scalar | null | undefined
 
 interface Operand {
   readonly read: Read
-  /** Whether it is the time of the record, or the word `null`. */
+  /** Whether the operand is the record's time, the literal `null` or something else. */
   readonly is: 'time' | 'null' | 'other'
-  /** Text that is written in the condition. */
+  /** The operand's text if it is a string literal, otherwise null. */
   readonly text: string | null
   readonly at: number
 }
 
-/** A condition is invalid. */
+/** Thrown for an invalid filter condition. */
 export class FilterError extends MillraceError {
   /** The position of the invalid part in the text. */
   readonly at: number
@@ -36,15 +36,17 @@ export class FilterError extends MillraceError {
 
 export const FILTER_COLUMNS = ['key', 'value', 'partition', 'offset', 'time', 'headers', 'error'] as const
 
-/** Parentheses are parsed recursively. */
+/** Limits the length of a condition, which bounds the parser's recursion. */
 const MAX_TOKENS = 1_000
-/** The time for a long value grows with the length of the pattern, and nothing else runs meanwhile. */
+/** Limits the length of a `like` pattern. Matching time grows with it, and blocks the event loop. */
 const MAX_PATTERN = 100
 const EXAMPLE = `Write a condition such as value.status = 'new' and value.total > 100. To search for text in the record, put it in "double quotes".`
 
-/** Reads the conditions of `where` in SQL, as far as they are about one record, and paths such as `value.customer.country`. */
+/**
+ * Parses the subset of SQL's `where` syntax that concerns a single record, plus paths such as `value.customer.country`.
+ */
 export class ConditionParser {
-  /** What has to be decoded. */
+  /** The record parts that the condition needs decoded. */
   readonly parts = new Set<RecordPart>()
   private readonly source: string
   private readonly tokens: readonly Token[]
@@ -255,7 +257,7 @@ function buildComparison(left: Operand, operator: Operator, right: Operand): Con
     if (a === null || b === null) return null
     current = record
     const verdict = holds(a, b)
-    // A record is a view of all the bytes with which it was fetched.
+    // Drop the reference, because a record pins its whole fetch response in memory.
     current = null
     return verdict
   }
@@ -273,7 +275,7 @@ function negate(condition: Condition): Condition {
   }
 }
 
-/** `or`: one condition that is true decides, whatever is not known of the others. */
+/** SQL's three-valued `or`: true if any condition is true, even if others are unknown. */
 function anyOf(conditions: readonly Condition[]): Condition {
   return (record) => {
     let result: Verdict = false
@@ -286,7 +288,7 @@ function anyOf(conditions: readonly Condition[]): Condition {
   }
 }
 
-/** `and`: one condition that is false decides. */
+/** SQL's three-valued `and`: false if any condition is false. */
 function allOf(conditions: readonly Condition[]): Condition {
   return negate(anyOf(conditions.map(negate)))
 }

@@ -16,7 +16,7 @@ export function parsePath(text: string): FieldPath | null {
   return path
 }
 
-/** JSON with the characters that its escapes stand for. */
+/** Replaces the escape sequences in JSON text with their characters. */
 export function unescapeJson(json: string): string {
   return json.replaceAll(/\\(?:u[\da-fA-F]{4}|["\\/bfnrt])/g, (escape) => JSON.parse(`"${escape}"`) as string)
 }

@@ -8,19 +8,20 @@ import { type Token, tokenize } from '../tokens.ts'
 import { ConditionParser, FILTER_COLUMNS, FilterError } from './condition.ts'
 import { unescapeJson } from './field-path.ts'
 
-/** Decides which records are looked for. */
+/** Selects the records that a search matches. */
 export interface RecordFilter {
-  /** `text`: the record contains it. */
+  /** Whether the filter evaluates a condition or searches for a substring. */
   readonly kind: 'condition' | 'text'
-  /** What has to be decoded: `decode.prepare(records, parts)` must have loaded the schemas. */
+  /** The record parts that the filter decodes. Load their schemas first with `decode.prepare(records, parts)`. */
   readonly parts: readonly RecordPart[]
-  /** `onGap` is notified why a record that does not match could not be evaluated. */
+  /** Tests a record. If it could not be evaluated, `onGap` receives the reason. */
   matches(record: ConsumedRecord, decode: RecordDecoder, onGap?: (gap: Gap) => void): boolean
 }
 
 /**
- * Compiles a condition, such as `value.total == null` or `key = 'c-20417' and value->>'status' = 'new'`, or text that a record has in its key, value or headers. Text in
- * double quotes is always text. Throws `FilterError`, which has the position of the error.
+ * Compiles a filter: either a condition, such as `value.total == null` or `key = 'c-20417' and value->>'status' =
+ * 'new'`, or text to find in the key, value or headers. Input in double quotes is always text. Throws `FilterError`
+ * with the position of the error.
  */
 export function compileFilter(text: string): RecordFilter {
   const wanted = text.trim()
@@ -41,7 +42,7 @@ function toMatcher(isFound: (view: RecordView) => boolean): RecordFilter['matche
   return (record, decode, onGap = () => {}) => {
     const view = new RecordView(record, decode)
     const matches = isFound(view)
-    // A record that was found is not left out, but a doubtful comparison may be why it was found.
+    // For a matching record, report only inexact comparisons, which may have caused a false match.
     view.report((gap) => {
       if (!matches || gap.kind === 'inexact') onGap(gap)
     })
@@ -51,13 +52,13 @@ function toMatcher(isFound: (view: RecordView) => boolean): RecordFilter['matche
 
 const COMPARES = /^(?:==?|!=|<>|[<>]=?|\.|\[|->>?|\.\d+|is|like|in|between|not)$/
 
-/** Whether it begins with a column and a comparison or field. */
+/** Whether the input starts with a column followed by a comparison or field access. */
 function isCondition(tokens: readonly Token[]): boolean {
   const at = tokens.findIndex(({ text, kind }) => !(kind !== 'string' && /^(?:not|!|\()$/.test(text)))
   const [first, second, third, fourth] = tokens.slice(at)
   if (first === undefined || second === undefined || first.kind !== 'name') return false
   if (FILTER_COLUMNS.some((column) => column === first.text)) return COMPARES.test(second.text)
-  // A user who forgets `value.` would search for the text of the condition, and find nothing.
+  // Catch a condition that lacks `value.`. It would otherwise be searched for as text, and find nothing.
   if (
     /^(?:==?|!=|<>|[<>]=?)$/.test(second.text) &&
     third?.kind === 'string' &&
@@ -85,7 +86,7 @@ function textFilter(text: string): RecordFilter {
   }
 }
 
-/** Searches the displayed text, and the bytes of what could not be decoded. */
+/** Searches the displayed text of a key or value, or its raw bytes if it cannot be decoded. */
 function contains(view: RecordView, part: RecordPart, text: string): boolean {
   const { record, decoder } = view
   const bytes = record[part]

@@ -7,7 +7,10 @@ export interface FoundLimits {
   readonly bytes: number
 }
 
-/** The newest of the records that were found in some offsets, which are read from the oldest on. Others are discarded at once. */
+/**
+ * Keeps the newest matches of a slice that is read in offset order. Older matches are discarded once the limits are
+ * exceeded.
+ */
 export class NewestFound {
   private readonly limits: FoundLimits
   private readonly partitions: ReadonlyMap<number, PartitionFound>
@@ -22,13 +25,13 @@ export class NewestFound {
     this.partitions.get(record.partition)?.add(record)
   }
 
-  /** The newest first, and for each partition the offset of the newest record that is not among them. */
+  /** Returns the matches, newest first, and the offset of each partition's newest match that was left out. */
   take(): { readonly records: readonly ConsumedRecord[]; readonly leftOut: ReadonlyMap<number, number> } {
     const merged = mergeOrder(
       Array.from(this.partitions.values(), (one) => one.newestFirst()),
       'newest',
     )
-    // What comes after a discarded record has to wait for it.
+    // Stop at the first discarded record, so that older matches are not returned before it.
     const forgotten = merged.findIndex((record) => this.partitions.get(record.partition)?.forgotten === record)
     const count = Math.min(this.limits.records, forgotten === -1 ? merged.length : forgotten)
     const leftOut = new Map<number, number>()
@@ -38,7 +41,7 @@ export class NewestFound {
 }
 
 class PartitionFound {
-  /** The newest one without its data. */
+  /** The newest discarded record, without its data. */
   forgotten: ConsumedRecord | null = null
   private readonly limits: FoundLimits
   private readonly records: ConsumedRecord[] = []

@@ -18,7 +18,7 @@ export interface SearchOptions {
   readonly partitions?: readonly number[] | undefined
   /** A run stops after this many matches, or after 10 MB of them. */
   readonly maxFound: number
-  /** Where another search of the same topic has stopped. */
+  /** The position at which to resume an earlier search of the same topic. */
   readonly position?: SearchPosition | undefined
 }
 
@@ -29,19 +29,19 @@ export interface SearchPosition {
 }
 
 export interface SearchState {
-  /** Keys, values and headers. `totalBytes` is estimated from what was read. */
+  /** The bytes of keys, values and headers read so far. `totalBytes` is extrapolated from this. */
   readonly readBytes: number
   readonly totalBytes: number
-  /** Counted by offsets, of which compaction and transactions leave some without a record. */
+  /** The number of offsets read. Compaction and transactions can make this higher than the number of records. */
   readonly readRecords: number
   readonly totalRecords: number
   /** The time of the oldest record that was read; null before the first one. */
   readonly oldestMs: number | null
-  /** The newest first. */
+  /** The matching records, newest first. */
   readonly found: readonly ConsumedRecord[]
-  /** How many of them come before the newest record that has not been read. Fewer than all only after `extend`. */
+  /** How many of `found` are newer than every unread record. This is all of them, except after `extend`. */
   readonly foundInOrder: number
-  /** Null before the search has begun. */
+  /** Where to resume the search, or null before it has begun. */
   readonly position: SearchPosition | null
   readonly isDone: boolean
   /** Partitions that are not searched, because they had no leader at the start, or at the last `extend`. */
@@ -50,9 +50,9 @@ export interface SearchState {
   readonly notes: readonly ResultNote[]
 }
 
-/** Offsets that were the newest ones at some time. */
+/** The offsets that one call of `extend` added to the search, and their matches. */
 interface SearchSpan {
-  /** What has not been read yet. */
+  /** The ranges that have not been read yet. */
   left: readonly OffsetRange[]
   found: readonly ConsumedRecord[]
 }
@@ -69,12 +69,12 @@ const TURN_MS = 15
 export class TopicSearch {
   private readonly options: SearchOptions
   private topicId = ''
-  /** The newest first. Only the last one can have been read to its end; there is none before the first run. */
+  /** The spans, newest first. Only the last can be fully read. Empty before the first run. */
   private spans: SearchSpan[] = []
-  /** Up to where the stretches reach, by partition. */
+  /** The end offset that the spans cover in each partition. */
   private readonly ends = new Map<number, number>()
   private withoutLeader: readonly number[] = []
-  /** About the transactions that were open at the last `extend`. */
+  /** Notes about the transactions that were open at the last `extend`. */
   private held: readonly ResultNote[] = []
   private total = 0
   private readBytes = 0
@@ -107,8 +107,8 @@ export class TopicSearch {
   }
 
   /**
-   * Searches until `maxFound` more records or 10 MB were found, all was read, or `signal` is aborted. After `extend` it also stops where the earlier search
-   * began. The next run resumes there.
+   * Searches until it finds `maxFound` more records or 10 MB, runs out of records, or is aborted. After `extend`, it
+   * also stops once the added records are read. The next run resumes where this run stopped.
    */
   async run(signal: AbortSignal): Promise<void> {
     if (this.spans.length === 0) await this.extend()
@@ -129,8 +129,8 @@ export class TopicSearch {
   }
 
   /**
-   * Adds the records that were written since the search began, and partitions that are new or have a leader again. They are read next. Returns whether there are any.
-   * Found records that are before the start of their partition now are discarded.
+   * Extends the search to newly written records, and to partitions that are new or have regained a leader. These are
+   * read next. Also drops matches below the log start offset. Returns whether anything was added.
    */
   async extend(): Promise<boolean> {
     const { client, topic, from, to, partitions, position } = this.options
@@ -177,7 +177,7 @@ export class TopicSearch {
     return description.partitions.map(({ partition }) => partition)
   }
 
-  /** Returns whether it has found more than the budget allows. */
+  /** Searches the next slice of a span. Returns whether it had more matches than the budget allows. */
   private async searchSlice(
     span: SearchSpan,
     { size, budget, signal }: { readonly size: number; readonly budget: number; readonly signal: AbortSignal },
@@ -202,7 +202,7 @@ export class TopicSearch {
       }
       await slicer.maybeYield()
     }
-    // A slice that was not read to its end is read again.
+    // Discard an interrupted slice. The next run reads it again.
     if (signal.aborted) return false
     await checkSameTopic(client, topic, this.topicId)
     const { records, leftOut } = found.take()
@@ -221,7 +221,7 @@ export class TopicSearch {
   }
 }
 
-/** The ends of ranges, about `size` offsets together. Each range gives the same share. */
+/** Takes the same fraction from the end of each range, about `size` offsets in total. */
 function sliceRanges(ranges: readonly OffsetRange[], size: number): readonly OffsetRange[] {
   const share = Math.min(1, size / countOffsets(ranges))
   return ranges.map((range) => ({ ...range, start: range.end - Math.ceil((range.end - range.start) * share) }))

@@ -1,25 +1,25 @@
 import type { StartPosition } from '@millrace/client'
 
-/** How much of the topics a query reads, and how much it may need. */
+/** Limits on what a query reads, and on its time and memory. */
 export interface QueryBounds {
-  /** Only records of the most recent period, in milliseconds. */
+  /** Reads only the records of the last `sinceMs` milliseconds. */
   readonly sinceMs?: number | undefined
-  /** Where to begin in each partition. Not together with `sinceMs`. */
+  /** Where to begin in each partition. Cannot be combined with `sinceMs`. */
   readonly from?: StartPosition | undefined
   /** Where to stop in each partition: before this offset, or before the first record at or after this time. */
   readonly to?: StartPosition | undefined
-  /** Default: all. */
+  /** The partitions to read. Default: all. */
   readonly partitions?: readonly number[] | undefined
   /**
-   * The maximum number of records per topic: the first ones after `from`, else the last ones. Default: 10,000 if neither these bounds nor the statement say where to
-   * begin, otherwise all.
+   * The most records to read per topic: the first after `from` if that is set, otherwise the newest. The default is
+   * 10,000, or no limit if the bounds or the statement give a starting point.
    */
   readonly maxRecords?: number | undefined
-  /** The query fails if it would read more of a topic. Default 1 GB. */
+  /** The most bytes to read from a topic before the query fails. Default 1 GB. */
   readonly maxBytes?: number | undefined
-  /** The query fails if it takes longer. Default one minute. */
+  /** The query's timeout. Default one minute. */
   readonly maxMs?: number | undefined
-  /** The query fails if the copy of the records and the statement need more. Default 2 GB. */
+  /** The memory limit for the loaded records and the statement. The query fails above it. Default 2 GB. */
   readonly maxMemoryBytes?: number | undefined
 }
 

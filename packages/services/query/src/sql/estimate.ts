@@ -4,10 +4,10 @@ import { countOffsets } from '../reading/ranges.ts'
 import { DEFAULTS, type QueryBounds } from './bounds.ts'
 import { planQuery, type TopicPlan } from './plan.ts'
 
-/** What a query will read of a topic. */
+/** An estimate of how much a query will read from a topic. */
 export interface TopicEstimate {
   readonly topic: string
-  /** Counted by offsets, so there can be fewer. */
+  /** The number of offsets to read, which is an upper bound on the records. */
   readonly records: number
   readonly ofRecords: number
   /** The approximate stored size; null if the cluster does not report its log sizes. */
@@ -17,7 +17,10 @@ export interface TopicEstimate {
 
 export interface EstimateOptions extends QueryBounds {
   readonly signal?: AbortSignal | undefined
-  /** The stored bytes of a topic, from a caller that knows them already. Default: they are requested from the brokers, which requires DESCRIBE on the cluster. */
+  /**
+   * Supplies a topic's stored size, if the caller already knows it. By default, sizes are requested from the brokers,
+   * which requires DESCRIBE on the cluster.
+   */
   readonly bytesOf?: ((topic: string) => number | null) | undefined
 }
 
@@ -35,7 +38,7 @@ export async function estimateQuery(
   return topics.map(({ topic, ranges, maxRecords, ofRecords, ofPartitions }) => {
     const records = Math.min(maxRecords, countOffsets(ranges))
     const stored = bytesOf(topic)
-    // Like `ofRecords` it is only about the partitions that are read.
+    // Scale the size down to the partitions that are read, to match `ofRecords`.
     const ofBytes = stored === null ? null : Math.round((stored * ranges.length) / ofPartitions)
     const bytes = ofBytes === null ? null : Math.round((records / Math.max(1, ofRecords)) * ofBytes)
     return { topic, records, ofRecords, bytes, ofBytes }
@@ -47,7 +50,7 @@ async function storedBytes(client: Client, topics: readonly TopicPlan[]): Promis
   const dirs = await client.admin.logDirs.describe().catch(() => null)
   if (dirs === null) return () => null
   const replicas = dirs.flatMap((dir) => dir.replicas.filter(({ topic, moving }) => names.has(topic) && !moving))
-  // A replica that is behind has less than its leader.
+  // Use each partition's largest replica, because followers may lag.
   const largest = new Map<string, number>()
   const nameOf = ({ topic, partition }: TopicPartition): string => `${partition} ${topic}`
   for (const one of replicas)

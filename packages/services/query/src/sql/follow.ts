@@ -13,15 +13,15 @@ import { RowWriter } from './rows.ts'
 
 export interface FollowOptions {
   readonly decode: RecordDecoder
-  /** Default `latest`. */
+  /** Where to start reading. Default `latest`. */
   readonly from?: StartPosition | undefined
-  /** Default: all, also those that are added later. */
+  /** The partitions to follow. Default: all, including those added later. */
   readonly partitions?: readonly number[] | undefined
   /** Stops the query. */
   readonly signal: AbortSignal
   /** Called first with the columns and no rows, then for each batch of records that has rows. */
   readonly onRows: (columns: readonly string[], rows: readonly QueryRow[]) => Promise<void>
-  /** Called for the first note of each kind, that about records which cannot be decoded included. */
+  /** Called with the first note of each kind, including the note about undecodable records. */
   readonly onNote?: ((note: ResultNote) => void) | undefined
 }
 
@@ -71,14 +71,14 @@ const NEEDS_OTHERS: ReadonlySet<string> = new Set(
   'distinct group having order limit union intersect except join with over values'.split(' '),
 )
 
-/** Throws for statements whose result is about several records together. */
+/** Returns the topic that the statement reads. Throws if the statement combines several records. */
 async function topicToFollow(engine: Engine, { sql, topics }: QueryPlan): Promise<string> {
   const words = tokenize(sql).filter(({ kind }) => kind === 'name')
   const word = words.find(({ text }) => NEEDS_OTHERS.has(text)) ?? secondSelect(words)
   if (word !== undefined) throw notPlain(`It has "${word.text}".`)
   const [first, second] = topics
   if (first === undefined || second !== undefined) throw notPlain('It must read one topic.')
-  // Functions such as count have a result also where there is no record.
+  // Detect aggregates such as `count` by running on the empty table, where they still return a row.
   await engine.request('run', { sql })
   if ((await engine.request('next', { max: 1 })).length > 0) throw notPlain('It aggregates over all records.')
   return first.topic

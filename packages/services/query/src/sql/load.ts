@@ -10,17 +10,17 @@ import { missedNotes } from './missed.ts'
 import type { TopicPlan } from './plan.ts'
 import type { RowWriter } from './rows.ts'
 
-/** What a query has read of a topic. */
+/** Statistics on what a query has read from a topic. */
 export interface ScanStats {
   readonly topic: string
   readonly records: number
-  /** How many offsets the partitions have that are read, which is about the number of their records. */
+  /** The total number of offsets in the selected partitions, which approximates their record count. */
   readonly ofRecords: number
-  /** Whether older or later records within the bounds were left out, because there are more than `maxRecords`. */
+  /** Whether `maxRecords` excluded records that are within the bounds. */
   readonly isCut: boolean
-  /** Keys, values and headers. */
+  /** The bytes of keys, values and headers that were read. */
   readonly bytes: number
-  /** The times of the oldest and the newest of these records; null if there are none. */
+  /** The timestamps of the oldest and newest record read, or null if none was read. */
   readonly firstMs: number | null
   readonly lastMs: number | null
   /** How many records could not be decoded, and why the first one could not. Only counted if the statement uses keys or values. */
@@ -37,12 +37,15 @@ interface LoadContext {
   readonly onProgress: (seen: ScanStats) => void
 }
 
-/** This much stays in memory while the newest or oldest records of a topic are selected. Beyond it only positions are kept, and the records are fetched again. */
+/**
+ * The bytes kept in memory while selecting a topic's newest or oldest records. Beyond this only positions are kept, and
+ * the records are fetched again.
+ */
 function maxKeptBytes(): number {
   return Math.min(20e6, BUDGETS.readAheadBytes)
 }
 
-/** Copies the records of a topic into its table. The notes are about those that could not be read. */
+/** Copies the records of a topic into its table. The returned notes describe records that could not be read. */
 export async function loadTopic(
   plan: TopicPlan,
   context: LoadContext,
@@ -74,7 +77,7 @@ async function loadSome(plan: TopicPlan, counter: TopicLoader, context: LoadCont
 async function loadRanges(ranges: readonly OffsetRange[], counter: TopicLoader, context: LoadContext): Promise<void> {
   const { client, signal, onProgress } = context
   let inserting: Promise<void> = Promise.resolve()
-  // The next records are read while SQLite inserts the last ones.
+  // Fetch the next chunk while SQLite inserts the previous chunk.
   for await (const piece of chunkRecords(readRanges(client, ranges, { signal }))) {
     counter.checkBytes(piece)
     await inserting
@@ -114,7 +117,7 @@ class TopicLoader {
     }
   }
 
-  /** What `readMerged` keeps. */
+  /** The `keep` callback for `readMerged`. */
   readonly keep = (record: ConsumedRecord): ConsumedRecord => {
     this.keptBytes += recordBytes(record)
     this.refuseAbove(this.keptBytes)

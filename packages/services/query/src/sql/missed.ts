@@ -5,7 +5,7 @@ import type { TopicPlan } from './plan.ts'
 
 const DELETED = 'records were deleted while the query ran, so some may be missing.'
 
-/** The ranges that were read, in the order of those of the plan, and how many records they had. */
+/** The ranges that were read, in plan order, and the number of records found. */
 interface Read {
   readonly ranges: readonly OffsetRange[]
   readonly records: number
@@ -27,12 +27,12 @@ export async function missedNotes(
   )
   return [
     ...partitionNotes('deleted', records < countOffsets(ranges) ? shortened : [], DELETED),
-    // A transaction that has completed in the meantime is treated as written while the query ran.
+    // A transaction that has since completed gets no note. Its records count as written after the query began.
     ...transactionNotes(ranges, written, stables),
   ]
 }
 
-/** Detects records that were deleted before a follower of their topic has read them. */
+/** Detects records that were deleted before a following query could read them. */
 export class Skips {
   private readonly client: Client
   /** The offset after the last record, by partition. */
@@ -42,7 +42,10 @@ export class Skips {
     this.client = client
   }
 
-  /** Takes each batch of a partition. Compaction and transactions leave gaps too, but do not move its start. */
+  /**
+   * Checks for deleted records before a batch. Unlike gaps from compaction or transactions, a deletion moves the log
+   * start offset.
+   */
   async before(records: readonly ConsumedRecord[]): Promise<readonly ResultNote[]> {
     const [first, last] = [records[0], records.at(-1)]
     if (first === undefined || last === undefined) return []

@@ -7,16 +7,16 @@ import { type QueryBounds, DEFAULTS } from './bounds.ts'
 import { type Pushdown, planPushdown } from './pushdown.ts'
 import { type Uses, analyzeUses } from './uses.ts'
 
-/** What is read of a topic. */
+/** The part of a topic that a query reads. */
 export interface TopicPlan {
   readonly topic: string
   readonly topicId: string
   readonly ranges: readonly OffsetRange[]
-  /** For each range, where its partition ends with the records of open transactions. */
+  /** The end offset of each range's partition, including records of open transactions. */
   readonly written: readonly (number | null)[]
-  /** The offsets of the partitions as a whole. */
+  /** The total number of offsets in the selected partitions. */
   readonly ofRecords: number
-  /** How many partitions the topic has, also those that are not read. */
+  /** The topic's partition count, including partitions that are not read. */
   readonly ofPartitions: number
   readonly maxRecords: number
   readonly isFromStart: boolean
@@ -29,7 +29,10 @@ export interface QueryPlan {
   readonly topics: readonly TopicPlan[]
 }
 
-/** Finds out which topics a statement reads, and what of them. Creates their tables. Throws for a statement that cannot be run. */
+/**
+ * Determines the topics and ranges that a statement reads, and creates their tables. Throws if the statement cannot be
+ * run.
+ */
 export async function planQuery(client: Client, engine: Engine, sql: string, bounds: QueryBounds): Promise<QueryPlan> {
   const names = await findTopics(client, engine, sql)
   const pushdown = planPushdown(sql)
@@ -38,7 +41,7 @@ export async function planQuery(client: Client, engine: Engine, sql: string, bou
   return { sql, pushdown, uses: analyzeUses(sql), topics }
 }
 
-/** SQLite names the tables that are missing one by one, and knows best which names are topics. */
+/** Finds a statement's topics by compiling it repeatedly. Each time, SQLite names one missing table. */
 async function findTopics(client: Client, engine: Engine, sql: string): Promise<readonly string[]> {
   const topics: string[] = []
   for (;;) {
@@ -70,7 +73,7 @@ const ONE_QUERY = 'Write one statement that begins with select, with or values. 
 async function checkTopic(client: Client, name: string, sql: string): Promise<void> {
   const names = (await client.admin.listTopics()).map((topic) => topic.name)
   if (!names.includes(name)) {
-    // A listing omits the topics that the user may not describe.
+    // Describe the topic by name to detect a missing ACL. A listing silently omits such topics.
     const denial = await client.admin.describeTopic(name).then(
       () => null,
       (error: unknown) => (error instanceof AuthorizationError ? error.needing('read') : null),
@@ -97,7 +100,7 @@ function unknownTopic(name: string, names: readonly string[], denial: Error | nu
   })
 }
 
-/** As the name is written in a statement. */
+/** Quotes a topic name for use in SQL, if necessary. */
 function asTable(topic: string): string {
   return /^[a-z_]\w*$/i.test(topic) ? topic : `"${topic}"`
 }
@@ -143,7 +146,10 @@ async function planTopic(client: Client, topic: string, { bounds, pushdown, from
   }
 }
 
-/** Only these need a leader. A partition of the options must exist; one of the statement has no records otherwise. */
+/**
+ * Selects the partitions to read. Only these need a leader. A nonexistent partition is an error in the options, but
+ * just matches nothing in the statement.
+ */
 function partitionsToRead(
   known: readonly number[],
   { bounds, pushdown }: Omit<Limits, 'fromMs'>,
@@ -170,7 +176,7 @@ const ADVICE = [
   ],
 ] as const
 
-/** What a user can do about an error of SQLite. */
+/** Adds a suggested fix to a known SQLite error. */
 export function withAdvice(error: Error): Error {
   const fix = ADVICE.find(([pattern]) => pattern.test(error.message))?.[1]
   if (fix === undefined || !(error instanceof MillraceError)) return error

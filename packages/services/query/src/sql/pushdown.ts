@@ -3,20 +3,20 @@ import { parseTime } from '../comparing/times.ts'
 import { type Column, COLUMNS } from '../engine/messages.ts'
 import { type Token, tokenize } from '../tokens.ts'
 
-/** Predicate pushdown: what a statement certainly does not need, so that it is not read or decoded. */
+/** Predicate pushdown: restrictions derived from a statement, so that irrelevant data is not read or decoded. */
 export interface Pushdown {
   readonly columns: ReadonlySet<Column>
-  /** Records with other keys do not matter. */
+  /** The only key that can match, or null for any key. */
   readonly key: string | null
-  /** Records whose value has something else in these fields do not matter. */
+  /** The field values that a record must have to match. */
   readonly fields: readonly FieldPredicate[]
   readonly partitions: readonly number[] | null
   readonly startOffset: number
-  /** The offset after the last one. */
+  /** The exclusive upper bound of the offsets that can match. */
   readonly endOffset: number
-  /** Records before this time do not matter. */
+  /** The earliest timestamp that can match, or null for no bound. */
   readonly fromMs: number | null
-  /** The same as an expression without columns, such as datetime('now', '-10 minutes'). */
+  /** The earliest time that can match, as a constant SQL expression such as datetime('now', '-10 minutes'). */
   readonly fromSql: string | null
 }
 
@@ -32,8 +32,8 @@ interface Condition {
 }
 
 /**
- * Finds conditions that all records of the result satisfy. It only considers the simplest statements, those that select from one topic and
- * have no other `select`: elsewhere a record that does not satisfy them may still matter.
+ * Finds conditions that every record of the result satisfies. Handles only a single `select` from one topic, because in
+ * other statements non-matching records may still affect the result.
  */
 export function planPushdown(sql: string): Pushdown {
   const tokens = tokenize(sql)
@@ -73,14 +73,17 @@ export function planPushdown(sql: string): Pushdown {
   }
 }
 
-/** Before the name of a field in the column of a condition. */
+/** The prefix of a condition's `column` when it refers to a field of the value. */
 const FIELD = 'value->>'
 
 function isPlainValue({ kind, text }: Token): boolean {
   return kind === 'string' || (kind === 'number' && /^\d{1,15}$/.test(text))
 }
 
-/** All columns that the statement may use: those that it names anywhere, and all if it has a star that neither counts nor multiplies. */
+/**
+ * Returns the columns that the statement mentions, or all columns if it uses `*` as a wildcard (not in `count(*)` or a
+ * product).
+ */
 function usedColumns(tokens: readonly Token[]): ReadonlySet<Column> {
   const hasAll = tokens.some(({ kind, text }, at) => {
     if (text === 'natural' || text === 'using') return true
@@ -102,7 +105,7 @@ const NOT_PLAIN: ReadonlySet<string> = new Set([
   'collate',
 ])
 
-/** The conditions of a plain statement that are joined by `and`. */
+/** Extracts the `and`-joined conditions from the `where` clause of a simple statement. */
 function extractConditions(tokens: readonly Token[]): readonly Condition[] {
   const keywords = tokens.map(({ kind, text }) => (kind === 'name' ? text : ''))
   if (keywords[0] !== 'select' || keywords.lastIndexOf('select') !== 0) return []
@@ -110,7 +113,7 @@ function extractConditions(tokens: readonly Token[]): readonly Condition[] {
   const from = outer.findIndex(({ kind, text }) => kind === 'name' && text === 'from')
   const where = outer.findIndex(({ kind, text }) => kind === 'name' && text === 'where')
   const source = outer.slice(from + 1, where).filter(({ kind, text }) => !(kind === 'name' && text === 'as'))
-  // The name of a topic, and maybe an alias.
+  // The `from` clause must be just a topic name with an optional alias.
   const isPlain =
     from > 0 && where > from && source.length <= 2 && source.every(({ kind }) => kind === 'name' || kind === 'quoted')
   if (!isPlain) return []
@@ -123,7 +126,7 @@ function extractConditions(tokens: readonly Token[]): readonly Condition[] {
   return splitAtAnd(clause).flatMap((part) => parseCondition(part, tokens))
 }
 
-/** Leaves out what is in parentheses, but keeps these. */
+/** Drops the tokens inside parentheses, but keeps the parentheses. */
 function outerTokens(tokens: readonly Token[]): readonly Token[] {
   let depth = 0
   return tokens.filter(({ kind, text }) => {
@@ -134,7 +137,7 @@ function outerTokens(tokens: readonly Token[]): readonly Token[] {
   })
 }
 
-/** The `and` of `between … and …` joins no conditions. */
+/** Splits tokens at each `and`, except that of `between … and …`. */
 function splitAtAnd(tokens: readonly Token[]): readonly (readonly Token[])[] {
   const parts: Token[][] = [[]]
   let isBetween = false
@@ -147,7 +150,7 @@ function splitAtAnd(tokens: readonly Token[]): readonly (readonly Token[])[] {
   return parts
 }
 
-/** Makes one column of `value->>'name'`. */
+/** Merges the tokens of `value->>'name'` into a single column token. */
 function withField(part: readonly Token[]): readonly Token[] {
   const [column, arrow, name, ...rest] = part
   const isField = /^value$/i.test(column?.text ?? '') && arrow?.text === '->>' && name?.kind === 'string'
@@ -155,7 +158,7 @@ function withField(part: readonly Token[]): readonly Token[] {
   return [{ ...column, text: FIELD + name.text }, ...rest]
 }
 
-/** Reads `column operator value` and `column between value and value`. Nothing is concluded from any other form. */
+/** Parses `column operator value` and `column between value and value`. Any other form yields no conditions. */
 function parseCondition(part: readonly Token[], all: readonly Token[]): readonly Condition[] {
   const own = withField(part[1]?.text === '.' ? part.slice(2) : part)
   const [column, operator, first, ...more] = own
@@ -171,7 +174,7 @@ function parseCondition(part: readonly Token[], all: readonly Token[]): readonly
     ]
   if (operator.kind !== 'sign' || !Object.hasOwn(OPERATORS, operator.text)) return []
   if (more.length === 0) return [{ ...condition, value: [first] }]
-  // A call, of which only the parentheses are left here.
+  // A call appears as `name ( )` here, because `outerTokens` dropped its arguments.
   const isCall = first.kind === 'name' && more.length === 2 && more[0]?.text === '(' && more[1]?.text === ')'
   if (!isCall) return []
   const value = all.slice(all.indexOf(first), all.indexOf(more[1] as Token) + 1)

@@ -14,26 +14,26 @@ export interface QueryOptions extends QueryBounds {
   readonly signal?: AbortSignal | undefined
   /** Called while a topic is read. */
   readonly onProgress?: ((seen: ScanStats) => void) | undefined
-  /** The result ends before a row that has more, and a note reports that. Default: a row of more than 150 MB is an error. */
+  /** The result ends, with a note, before the first row larger than this. By default, a row over 150 MB is an error. */
   readonly maxRowBytes?: number | undefined
 }
 
 export type QueryRow = readonly SqlValue[]
 
-/** A statement that has read its topics and returns its rows. */
+/** A running query whose topics are loaded, and whose rows can be read. */
 export interface OpenQuery {
-  /** Each has a name of its own: the second `key` is `key:1`. */
+  /** The column names, made unique: a second `key` becomes `key:1`. */
   readonly columns: readonly string[]
   readonly seen: readonly ScanStats[]
   /** The rows in batches. SQLite computes them on demand. */
   readonly rows: AsyncIterable<readonly QueryRow[]>
-  /** What the result has left out, and what may not be exact in it. Some of it is only known after the rows were read. */
+  /** Returns notes on what the result omits or approximates. Some notes appear only after the rows are read. */
   readonly notes: () => Promise<readonly ResultNote[]>
 }
 
 const ROWS_PER_BATCH = 1_000
 
-/** Reads the topics of a statement, and calls `use` with its result. The process that has the copy of the records exits when `use` completes. */
+/** Loads the topics of a statement, and calls `use` with its result. The SQLite process exits when `use` completes. */
 export async function withQuery<T>(
   client: Client,
   sql: string,
@@ -80,7 +80,7 @@ function tooLong(maxMs: number): QueryLimitError {
   return new QueryLimitError('time', `The query took longer than ${maxMs / 1_000} s.`)
 }
 
-/** What is left of the result of the statement that runs. */
+/** Yields the remaining rows of the running statement. */
 export async function* readRows(engine: Engine): AsyncGenerator<readonly QueryRow[]> {
   for (;;) {
     const rows = await engine.request('next', { max: ROWS_PER_BATCH })
@@ -92,17 +92,17 @@ export async function* readRows(engine: Engine): AsyncGenerator<readonly QueryRo
 export interface QueryResult {
   readonly columns: readonly string[]
   readonly rows: readonly QueryRow[]
-  /** Whether there are more rows than these. */
+  /** Whether the result was truncated. */
   readonly isCut: boolean
   readonly seen: readonly ScanStats[]
-  /** What the result has left out, and what may not be exact in it. */
+  /** Notes on what the result omits or approximates. */
   readonly notes: readonly ResultNote[]
 }
 
 export interface ResultLimits {
-  /** Default 1,000. */
+  /** The maximum number of rows. Default 1,000. */
   readonly maxRows?: number | undefined
-  /** No more rows are returned after this many bytes, and none that is larger. Default 20 MB. */
+  /** The result ends after this many bytes, or before a single row larger than this. Default 20 MB. */
   readonly maxResultBytes?: number | undefined
 }
 

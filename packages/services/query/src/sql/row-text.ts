@@ -1,7 +1,10 @@
 import type { SqlValue } from '../engine/messages.ts'
 import type { QueryRow } from './query.ts'
 
-/** Text that is an object or a list in JSON becomes one, so that other tools find its fields. */
+/**
+ * Formats rows as JSON. Text that holds a JSON object or list is embedded unquoted, so that other tools can read its
+ * fields.
+ */
 export function jsonRows(columns: readonly string[], rows: readonly QueryRow[]): string {
   return rows
     .map((row) => `{${columns.map((name, at) => `${JSON.stringify(name)}:${toJson(row[at] ?? null)}`).join()}}\n`)
@@ -14,7 +17,7 @@ function toJson(value: SqlValue): string {
     : JSON.stringify(jsonValue(value))
 }
 
-/** The form of a value that `JSON.stringify` writes without loss. */
+/** Converts a value so that `JSON.stringify` writes it without loss. */
 export function jsonValue(value: SqlValue): unknown {
   if (typeof value === 'bigint') return (JSON as unknown as { rawJSON(text: string): object }).rawJSON(String(value))
   if (value instanceof Uint8Array) return { base64: Buffer.from(value).toString('base64') }
@@ -31,21 +34,27 @@ function isJson(text: string): boolean {
   }
 }
 
-/** As in RFC 4180, with one newline after each line. Text that a spreadsheet would run as a formula gets a leading apostrophe. */
+/**
+ * Formats rows as CSV (RFC 4180), with a newline after each line. Text that a spreadsheet would run as a formula gets a
+ * leading apostrophe.
+ */
 export function csvRows(titles: readonly string[] | null, rows: readonly QueryRow[]): string {
   const lines = [...(titles === null ? [] : [titles]), ...rows]
   return lines.map((row) => `${row.map((value) => csvCell(value)).join()}\n`).join('')
 }
 
-/** Spreadsheets skip leading white space, and some accept the full-width signs. */
+/**
+ * Matches text that a spreadsheet may run as a formula. Spreadsheets skip leading white space, and some accept
+ * full-width signs.
+ */
 const FORMULA = /^[\s\p{Cc}]*[-=+@－＝＋＠]/u
-/** Keys and long decimals are text, but such text is not a formula. */
+/** Negative numbers are exempt from formula escaping. They occur as text in keys and long decimals. */
 const NEGATIVE_NUMBER = /^-\d+(?:\.\d+)?(?:e[+-]?\d+)?$/i
 
 function csvCell(value: SqlValue): string {
   const plain = sqlText(value)
   const text = typeof value === 'string' && FORMULA.test(plain) && !NEGATIVE_NUMBER.test(plain) ? `'${plain}` : plain
-  // Depending on its locale, a spreadsheet also splits at semicolons and tabs.
+  // Quote semicolons and tabs too, because spreadsheets split on them in some locales.
   return /[",;\t\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text
 }
 

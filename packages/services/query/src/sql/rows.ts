@@ -15,18 +15,18 @@ const isEqual = comparison('=')
 
 /** Turns the records of a topic into rows of SQLite. Decodes only what the statement needs. */
 export class RowWriter {
-  /** What is missing in the rows so far. */
+  /** The problems found in the records so far. */
   readonly gaps = new Gaps()
   private readonly decoder: RecordDecoder
   private readonly pushdown: Pushdown
   private readonly uses: Uses
   private readonly parts: readonly RecordPart[]
   private readonly names: Map<string, Set<string>>
-  /** The types of messages whose names are in `names`. */
+  /** The message types whose field names have been added to `names`. */
   private readonly named = new WeakSet<object>()
   private isRounding = false
 
-  /** `names` gets the `ShownNames` of the records. */
+  /** The writer fills `names` with the alternative field names that it finds in the records. */
   constructor(
     decoder: RecordDecoder,
     { pushdown, uses }: { readonly pushdown: Pushdown; readonly uses: Uses },
@@ -54,7 +54,7 @@ export class RowWriter {
     return rows
   }
 
-  /** Null for a record that certainly does not matter. */
+  /** Converts a record to a row. Returns null if the pushdown rules the record out. */
   private toRow(view: RecordView): TopicRow | null {
     const { record } = view
     const { columns, key: wanted, fields } = this.pushdown
@@ -72,7 +72,7 @@ export class RowWriter {
   private cell(view: RecordView, part: RecordPart): string | null {
     if (!this.parts.includes(part)) return null
     const text = view.sqlText(part)
-    // The view notices what has no fields when it is asked for them.
+    // Called for its side effect: the view records a gap if the part has no fields.
     if (this.uses.fieldsOf.has(part)) view.fields(part)
     if (text !== null && this.uses.computesWith !== null && !this.isRounding) this.checkRounding(view, text)
     if (this.uses.fieldsOf.size > 0 && view.read(part).form === 'schema') this.addNames(view.read(part).value)
@@ -103,7 +103,10 @@ export class RowWriter {
   }
 }
 
-/** Whether a field certainly has another value, so that SQLite need not see the record. Of a name that occurs several times, SQLite takes the first field. */
+/**
+ * Whether a record certainly fails the predicate, so that it need not be loaded. Returns false if the field name occurs
+ * twice, because SQLite would use the first occurrence.
+ */
 function isOther(view: RecordView, { name, equals }: FieldPredicate): boolean {
   const found = view.field('value', [name])
   if (found === undefined || (found !== null && isEqual(found, equals))) return false
@@ -111,7 +114,7 @@ function isOther(view: RecordView, { name, equals }: FieldPredicate): boolean {
   return source === null || source.indexOf(`"${name}"`) === source.lastIndexOf(`"${name}"`)
 }
 
-/** An object; a name that occurs several times has a list. */
+/** Returns the headers as a JSON object. A repeated header name maps to a list of values. */
 function headersJson({ headers }: ConsumedRecord): string {
   if (headers.length === 0) return '{}'
   const byName = Map.groupBy(headers, ({ key }) => key)

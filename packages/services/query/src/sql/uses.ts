@@ -1,11 +1,11 @@
 import type { RecordPart } from '../decoding/record-decoder.ts'
 import { type Token, tokenize } from '../tokens.ts'
 
-/** What a statement may do with records, judging by its tokens. It decides only which notes its result gets. */
+/** How a statement may use records, guessed from its tokens. This affects only the notes of the result. */
 export interface Uses {
-  /** The parts in which it looks for fields. */
+  /** The record parts in which the statement looks up fields. */
   readonly fieldsOf: ReadonlySet<RecordPart>
-  /** Whether it names this field; null if it has no arithmetic. */
+  /** Tests whether the statement mentions a field. Null if the statement has no arithmetic. */
   readonly computesWith: ((field: string) => boolean) | null
 }
 
@@ -16,7 +16,7 @@ export function analyzeUses(sql: string): Uses {
     if (token.kind !== 'name' || !/^jsonb?_(?:extract|each|tree|type|array_length)$/.test(token.text)) return []
     return tokens[tokens[at + 3]?.text === '.' ? at + 4 : at + 2] ?? []
   })
-  // Any other name may stand for the value.
+  // Assume that a name other than `key` or `headers` is an alias of the value.
   const names = sources.flatMap(({ kind, text }) => (kind === 'string' ? [] : text.toLowerCase()))
   const parts = names.flatMap((name): RecordPart[] => (name === 'headers' ? [] : [name === 'key' ? 'key' : 'value']))
   const words = new Set(tokens.flatMap(({ kind, text }) => (kind === 'string' ? [text, ...text.split(/[.["]/)] : [])))
@@ -25,7 +25,7 @@ export function analyzeUses(sql: string): Uses {
 
 function computes({ kind, text }: Token, at: number, tokens: readonly Token[]): boolean {
   if (kind === 'name') return /^(?:sum|total|avg|round|abs|cast)$/.test(text)
-  // Neither the star of all columns nor the sign of a number follows a value.
+  // An arithmetic operator follows a value, unlike the `*` wildcard or the sign of a number.
   const before = tokens[at - 1]
   const isWord = before?.kind === 'name' && /^(?:select|distinct|between|and|or|when|then|else)$/.test(before.text)
   return kind === 'sign' && /^[-+*/%]$/.test(text) && !isWord && (before?.kind !== 'sign' || before.text === ')')

@@ -10,7 +10,7 @@ import { comparable, Draws } from './random-records/samples.ts'
 
 const SEED = process.env['MILLRACE_SEED'] ?? '1'
 
-/** JSON with the digits of its numbers, in which the order of fields does not count. */
+/** Parses JSON for a comparison that ignores field order but keeps the exact digits of numbers. */
 function unordered(text: string): unknown {
   return JSON.parse(text, (_key, value: unknown, context?: { readonly source?: string }) => context?.source ?? value)
 }

@@ -92,7 +92,7 @@ it('reads what names a schema in its bytes or in a header, and keeps the bytes o
     { decoder: 'text', text: 'text' },
   ])
 
-  // Schema 1 could decode the last three bytes of 0x1_808001.
+  // 0x1_808001 looks like schema ID 1, followed by three bytes that this schema could decode.
   const numbers = [5n, 20_000_000n, 0x1_808001n, 1_700_000_000_000n].map((one) => one.toString(16).padStart(16, '0'))
   const keys = await decoder.decodeAll(
     [...numbers, unknown.toString('hex')].map((hex) => record(null, Buffer.from(hex, 'hex'))),

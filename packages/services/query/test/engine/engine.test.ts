@@ -5,7 +5,7 @@ import { Engine } from '../../src/engine/engine.ts'
 it('a process that could not be started says why, and gets no signal', async () => {
   onTestFinished(() => void vi.restoreAllMocks())
   const kill = vi.spyOn(ChildProcess.prototype, 'kill').mockReturnValue(false)
-  // What Node does when there are no file handles: the child has no pid, no streams and no `send`.
+  // Simulate running out of file descriptors: Node then gives the child no pid, no streams and no `send`.
   vi.spyOn(ChildProcess.prototype as unknown as { spawn(): void }, 'spawn').mockImplementation(function (
     this: ChildProcess,
   ) {

@@ -10,7 +10,7 @@ function record(partition: number, offset: number, timestamp: number, bytes: num
   return { topic: 't', partition, offset, timestamp, key: null, value: DATA.subarray(0, bytes), headers: [] }
 }
 
-/** Logs with any gaps, whose records come ten at a time, from one partition after the other. */
+/** Fakes logs with arbitrary gaps. Records are served ten at a time, one partition after another. */
 function logsOf(partitions: readonly (readonly ConsumedRecord[])[]) {
   const read = { records: 0 }
   async function* batches({ assign }: ConsumerOptions): AsyncGenerator<readonly ConsumedRecord[]> {

@@ -2,7 +2,10 @@ import type { Client, TopicPartition } from '@millrace/client'
 import { describe, expect, it } from 'vitest'
 import { resolveRanges } from '../../src/reading/ranges.ts'
 
-/** Two partitions with 10 records, of which 4 are before the time. Partition 1 has no leader for so many calls, from the first one about a time on. */
+/**
+ * Fakes two partitions with 10 records, 4 of them before the test's timestamp. Partition 1 has no leader for `calls`
+ * calls, starting with the first timestamp lookup.
+ */
 function clientWithoutLeaderFor(calls: number): Client {
   let left: number | null = null
   const partitionOffsets = (partitions: readonly TopicPartition[], at: unknown) => {

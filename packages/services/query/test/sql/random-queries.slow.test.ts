@@ -17,7 +17,7 @@ interface Sample {
   readonly value: Value | null
 }
 
-/** Records as they will be in the topic, by partition. */
+/** Generates the records that the topic will hold, by partition. */
 function samples(random: SeededRandom): readonly Sample[] {
   const ends = [0, 0, 0]
   return Array.from({ length: random.below(400) }, () => {
@@ -31,7 +31,7 @@ function samples(random: SeededRandom): readonly Sample[] {
 
 type Condition = readonly [sql: string, fits: (record: Sample) => boolean]
 
-/** Some of them make the query read less, others must not. */
+/** Generates a random condition. Some can be pushed down, and others must not be. */
 function condition(random: SeededRandom): Condition {
   const number = random.below(60)
   const all: readonly Condition[] = [

@@ -1,7 +1,7 @@
 import { getOrInsert } from '@millrace/base'
 import { type Incompatibility, InvalidSchema } from './parsed-schema.ts'
 
-/** Enough for schemas with tens of thousands of fields. This many steps take less than half a second. */
+/** The step limit of a comparison. It suffices for tens of thousands of fields, and takes under half a second. */
 const MAX_STEPS = 200_000
 /** The maximum nesting of types. Each level uses stack space. */
 const MAX_DEPTH = 400
@@ -12,14 +12,17 @@ export type Problems = readonly Incompatibility[]
 export const NONE: Problems = []
 
 /**
- * Compares the parts of two schemas. Each pair of parts is compared once, so that the comparison of recursive schemas terminates, and schemas that use a part in
- * many places don't take exponential time.
+ * Compares the parts of two schemas, caching the result of each pair. The cache makes recursive schemas terminate, and
+ * avoids exponential time for parts that are reused.
  */
 export class Comparison<Part extends object> {
   private readonly compare: (reader: Part, writer: Part, path: string) => Problems
-  /** Null while a pair is being compared. Until its result is known, it is assumed to be compatible. */
+  /**
+   * The results by reader and writer part. Null marks a comparison in progress, which is assumed compatible until it
+   * ends.
+   */
   private readonly known = new Map<Part, Map<Part, Problems | null>>()
-  /** Pairs that were found compatible, in this order. */
+  /** The pairs found compatible, in order of discovery. */
   private readonly compatible: (readonly [Part, Part])[] = []
   private steps = 0
   private depth = 0
@@ -39,18 +42,18 @@ export class Comparison<Part extends object> {
     const found = this.compare(reader, writer, path)
     this.depth--
     if (found.length === 0) this.compatible.push([reader, writer])
-    // What was found compatible meanwhile may rest on the assumption that this pair is, too.
+    // This pair is incompatible, so forget the nested results that may have assumed otherwise.
     else for (const [reader, writer] of this.compatible.splice(before)) this.known.get(reader)?.delete(writer)
     ofReader.set(writer, found)
     return found
   }
 
-  /** To be called where many values are looked up, such as the symbols of an enum. Ten of them take the time of one step. */
+  /** Charges cheap lookups, such as of enum symbols, to the step limit. Ten lookups count as one step. */
   countLookups(count: number): void {
     this.step(count / 10)
   }
 
-  /** To be called for each item that is compared without `problems`. */
+  /** Charges work to the step limit. Call it for each comparison that does not go through `problems`. */
   step(count = 1): void {
     this.steps += count
     if (this.steps > MAX_STEPS) throw tooLarge('it takes too long')

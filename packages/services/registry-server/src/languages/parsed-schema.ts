@@ -10,38 +10,41 @@ export interface Language {
 }
 
 export interface ParsedSchema {
-  /** As Confluent's registry stores and returns it. Schemas with the same text have the same id. */
+  /** The schema text as Confluent's registry stores and returns it. Schemas with the same text have the same ID. */
   readonly canonical: string
-  /** Equivalent schemas have the same text: `normalize=true`. */
+  /** The text for `normalize=true`, which is the same for equivalent schemas. */
   readonly normalized: string
-  /** The text that earlier releases stored for it. It may have lost details, but its id is the one that producers have. */
+  /**
+   * Returns the text that earlier releases stored for this schema. It may lack details, but finds the ID that producers
+   * already use.
+   */
   legacyText(isNormalized: boolean): string
-  /** The record or message that it describes, if it has a name. */
+  /** The name of the schema's record or message, or null if it has none. */
   readonly name: string | null
-  /** The fields of that record or message, or the properties of the object. */
+  /** The names of the schema's top-level fields or properties. */
   readonly fields: readonly string[]
   /**
-   * Why a client with this schema can't read what was written with the other one, which must be of the same language; empty if it can. Throws
-   * `InvalidSchema` if the comparison would take too long.
+   * Returns the reasons why this schema cannot read data written with `writer`, which must have the same schema type.
+   * Empty if they are compatible. Throws `InvalidSchema` if the comparison would take too long.
    */
   problems(writer: ParsedSchema): readonly Incompatibility[]
   /**
-   * What can go wrong although there are no `problems`, because these follow Confluent's registry where it is lax: a decimal with another scale, for example.
-   * Throws as `problems` does.
+   * Returns risks that `problems` ignores to match Confluent's registry, such as a changed decimal scale. Throws as
+   * `problems` does.
    */
   warnings(writer: ParsedSchema): readonly Incompatibility[]
   /**
-   * The schema in another form, for `format=`: `resolved`, `serialized`, `ignore_extensions`; null if this language doesn't have it. Throws `InvalidSchema`
-   * if the types of its references make it too large.
+   * Returns the schema in the format `resolved`, `serialized` or `ignore_extensions`, or null if its type lacks that
+   * format. Throws `InvalidSchema` if the referenced types make it too large.
    */
   formatted(format: string): string | null
 }
 
 export interface Incompatibility {
-  /** As in the responses of Confluent's registry: READER_FIELD_MISSING_DEFAULT_VALUE, FIELD_REMOVED, … */
+  /** The error type that Confluent's registry reports, such as READER_FIELD_MISSING_DEFAULT_VALUE or FIELD_REMOVED. */
   readonly type: string
-  /** Where: `/fields/1`, `#/properties/age`. */
+  /** The location in the schema, such as `/fields/1` or `#/properties/age`. */
   readonly path: string
-  /** Plain English: which field, and why it can't be read. */
+  /** A human-readable explanation of which field cannot be read, and why. */
   readonly description: string
 }

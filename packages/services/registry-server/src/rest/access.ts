@@ -28,8 +28,8 @@ export interface RequestSource {
 export interface RegistryUser {
   readonly name: string
   /**
-   * Whether the cluster's ACLs allow it. The resource is the cluster, or a topic with the name of a subject without its context, such as `orders-value`.
-   * Decide by {@link aclsForSubjects}, because the ACLs of the topic `orders` apply to this one, too.
+   * Whether the ACLs allow the operation. A subject is checked as a topic with the same name, without its context.
+   * Implementations must use {@link aclsForSubjects}, so that ACLs on `orders` also cover `orders-value`.
    */
   may(operation: Operation, type: ResourceType, name: string): boolean
 }
@@ -46,8 +46,9 @@ function topicOf(name: string): string {
 }
 
 /**
- * The ACLs that apply to subjects: those of the subject's topic together with those of a topic that has the subject's own name. So an ACL for
- * `orders-value` can let a client register schemas that may not write to `orders`, and what is denied for `orders` is denied for its subjects.
+ * Adapts ACLs to subjects: `orders-value` is covered by topic ACLs on both `orders` and `orders-value`. An ACL on
+ * `orders-value` lets a client register schemas without write access to the topic. A deny on `orders` also applies to
+ * its subjects.
  */
 export function aclsForSubjects(acls: Acls): Acls {
   return {
@@ -68,12 +69,15 @@ export function aclsForSubjects(acls: Acls): Acls {
   }
 }
 
-/** The authorizer of a node with these properties and ACLs, for subjects; null if the node has none. */
+/** Creates an authorizer for subjects from a node's properties and ACLs. Returns null if the node has no authorizer. */
 export function subjectAuthorizer(properties: Parameters<typeof createAuthorizer>[0], acls: Acls): Authorizer | null {
   return createAuthorizer(properties, aclsForSubjects(acls))
 }
 
-/** A user whom an authorizer over {@link aclsForSubjects} authorizes. Without an authorizer the user may do everything. */
+/**
+ * Creates a user whose requests `authorizer` checks. It must be built on {@link aclsForSubjects}, or be null to allow
+ * everything.
+ */
 export function registryUser(caller: Caller, authorizer: Authorizer | null): RegistryUser {
   return {
     name: caller.principal.name,
@@ -81,16 +85,16 @@ export function registryUser(caller: Caller, authorizer: Authorizer | null): Reg
   }
 }
 
-/** Whether the user has this permission on a subject. An alias must have been resolved. */
+/** Whether the user has this permission on a subject. The caller must resolve aliases first. */
 export function hasPermission(user: RegistryUser, permission: Permission, subject: string): boolean {
   return user.may(Operation[permission], ResourceType.TOPIC, parseSubject(subject).name)
 }
 
 const DECORATOR = 'permissions'
-/** No authentication and no ACLs. */
+/** The user of every request when authentication is disabled. */
 const ANYBODY: RegistryUser = { name: 'ANONYMOUS', may: () => true }
 
-/** Authenticates each request, before its body is read. Probes have no credentials. */
+/** Authenticates each request before its body is read. Health probes are exempt. */
 export function addAccess(server: FastifyInstance, state: RegistryState, access: RegistryAccess | null): void {
   server.decorateRequest(DECORATOR)
   server.addHook('onRequest', async (request) => {
@@ -107,7 +111,10 @@ function isProbe({ routeOptions }: FastifyRequest): boolean {
   return routeOptions.url === '/readyz'
 }
 
-/** Sockets of a node know the certificate of the client. */
+/**
+ * Collects a request's credentials. When a node hosts the registry, the socket carries the client certificate's
+ * subject.
+ */
 function requestSource({ headers, raw: { socket } }: FastifyRequest): RequestSource {
   const { certificateSubject } = socket as { readonly certificateSubject?: string }
   return { host: socket.remoteAddress ?? '', certificateSubject, headers }
@@ -116,7 +123,10 @@ function requestSource({ headers, raw: { socket } }: FastifyRequest): RequestSou
 type SubjectVersion = Pick<Version, 'subject' | 'version'>
 type Permission = 'DESCRIBE' | 'WRITE' | 'DELETE' | 'DESCRIBE_CONFIGS' | 'ALTER_CONFIGS'
 
-/** The permissions of a request's user. Check them where the request is decided, because the relevant aliases and references can change until then. */
+/**
+ * The permissions of a request's user. Check them at the moment the request takes effect, because aliases and
+ * references can change while it waits.
+ */
 export class Permissions {
   private readonly user: RegistryUser
   private readonly state: RegistryState
@@ -131,14 +141,14 @@ export class Permissions {
     if (!this.has(permission, subject)) throw this.refusal(permission, subject)
   }
 
-  /** The subject that a request resolves to. If the request names an alias, the permission on this subject applies. */
+  /** Resolves an alias, checks the permission on the resulting subject, and returns that subject. */
   resolveAndCheck(permission: Permission, requested: string): string {
     const subject = withoutAlias(this.state, requested)
     if (!this.has(permission, subject)) throw this.refusal(permission, subject, requested)
     return subject
   }
 
-  /** For operations that affect all subjects, or those of a context. */
+  /** Requires AlterConfigs on the cluster, for operations that affect a whole context or registry. */
   checkCluster(): void {
     if (!this.user.may(Operation.ALTER_CONFIGS, ResourceType.CLUSTER, 'kafka-cluster'))
       throw this.forbidden('alter the configs of the cluster, which this request requires', {
@@ -157,12 +167,12 @@ export class Permissions {
   readonly sees = (subject: string): boolean => this.has('DESCRIBE', subject)
 
   /**
-   * Whether the user may read this version: also if a schema that the user may read references it, because no client could use that one otherwise. A deleted
-   * schema may refer to an older version of this name and number.
+   * Whether the user may read this version. Access to a schema includes its references, without which it is unusable.
+   * But a deleted schema grants no access to a newer version that has reused the subject and number of its reference.
    */
   readonly reads = (requested: SubjectVersion): boolean => {
     const { schemas } = this.state
-    // Grows during the iteration.
+    // A work list, which grows while the loop iterates over it.
     const open = new Set<SubjectVersion>([requested])
     for (const { subject, version } of open) {
       if (this.sees(subject)) return true
@@ -181,15 +191,15 @@ export class Permissions {
       throw this.refusal('DESCRIBE', subject, requested)
   }
 
-  /** A schema discloses what it references. */
+  /** Checks that the user may read all references, because the new schema would disclose them. */
   checkReferences({ given: { references }, context }: Draft): void {
     for (const { subject, version } of references)
       this.checkReading(subjectOfReference(subject, context), version === -1 ? 'latest' : version)
   }
 
   /**
-   * The schemas that the user may read in some subject. Throws if there is none. The subject that the client asked for comes first, because thousands
-   * can have the same schema for their keys.
+   * Returns the schemas that the user may read through some subject, or throws if there are none. Checks the requested
+   * subject first, because thousands of subjects can share a key schema.
    */
   filterReadable<T extends StoredSchema>(schemas: readonly T[], requested = ''): readonly [T, ...T[]] {
     const index = this.state.schemas
@@ -199,7 +209,7 @@ export class Permissions {
     const [first, ...others] = schemas.filter(isReadable)
     if (first !== undefined) return [first, ...others]
     if (parseSubject(requested).name !== '' && !this.sees(requested)) throw this.refusal('DESCRIBE', requested)
-    // The subjects of the schema are not named, because the user may not know that they exist.
+    // Do not name the schema's subjects, because the user is not allowed to learn that they exist.
     const { id } = schemas[0] ?? { id: 'ID' }
     throw this.forbidden(
       `describe the topic of any subject that has the schema ${id} (an administrator finds its subject with "millrace schema show --id ${id}")`,
@@ -211,7 +221,10 @@ export class Permissions {
     return hasPermission(this.user, permission, subject)
   }
 
-  /** The same whether or not the subject exists. Only a user with the permission on an alias learns which subject is behind it. */
+  /**
+   * Builds an authorization error that does not reveal whether the subject exists. It names an alias's target only if
+   * the user has the permission on the alias.
+   */
   private refusal(permission: Permission, resolved: string, requested = resolved): RestError {
     const subject = this.has(permission, requested) ? resolved : requested
     const topic = topicOf(parseSubject(subject).name)

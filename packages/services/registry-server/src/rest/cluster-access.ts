@@ -35,12 +35,12 @@ export class ClusterAccess implements RegistryAccess {
     return new ClusterAccess(authenticator, authorizer)
   }
 
-  /** Reads the ACLs again if they are due, so that a failure is logged also while no requests come. */
+  /** Reloads the ACLs if they are due, so that failures are logged even when there are no requests. */
   refresh(): Promise<void> {
     return this.authorizer.refreshIfDue()
   }
 
-  /** False while nobody can be authorized. */
+  /** False while no recent ACLs are available, so that no request can be authorized. */
   get isAvailable(): boolean {
     return this.authorizer.isAvailable
   }

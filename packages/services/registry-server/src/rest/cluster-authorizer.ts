@@ -5,28 +5,28 @@ import { listAcls } from '@millrace/http-auth'
 import { type Acl, AclTable, type Authorizer, Operation, ResourceType, StandardAuthorizer } from '@millrace/security'
 import { aclsForSubjects, type RegistryUser, registryUser } from './access.ts'
 
-/** How long a change of the ACLs may take to apply. */
+/** How long ACLs are cached, and so how long a change may take to apply. */
 const VALID_MS = 10_000
-/** While the ACLs cannot be read, the last ones apply until they are this old. After that nobody is served. */
+/** If the ACLs cannot be refreshed, the cached ACLs apply up to this age. After that, all requests are refused. */
 const MAX_AGE_MS = 30_000
-/** How long a request waits for newer ACLs while the last ones still apply. */
+/** How long a request waits for a refresh before it uses the cached ACLs. */
 const WAIT_MS = 3_000
 const RETRY_MS = 1_000
 const TIMEOUT_MS = 5_000
 const REMINDER_MS = 60_000
-/** The settings are asked of this many brokers, because one may be down. */
+/** How many brokers to query for their settings, in case one is down. */
 const ASKED_BROKERS = 3
 
 const SUPER_USERS = 'super.users'
 const ALLOW_EVERYONE = 'allow.everyone.if.no.acl.found'
 
-/** What the authorizer of the nodes knows beside its ACLs. */
+/** The broker settings that affect authorization. */
 export interface AuthorizerSettings {
   readonly superUsers: readonly string[]
   readonly allowWithoutAcls: boolean
 }
 
-/** The authorizer settings that a properties file or a broker has. */
+/** Extracts the authorizer settings from a properties file or a broker's configuration. */
 export function authorizerSettings(properties: ReadonlyMap<string, string | null>): Partial<AuthorizerSettings> {
   const superUsers = properties.get(SUPER_USERS) ?? null
   const allowEveryone = properties.get(ALLOW_EVERYONE) ?? null
@@ -40,11 +40,11 @@ export interface ClusterAuthorizerDeps {
   /** Must be authorized to describe the cluster and its configs. */
   readonly client: Client
   readonly log: Logger
-  /** They take precedence over those of the brokers, which Apache Kafka hides. */
+  /** Overrides for the brokers' authorizer settings, which Apache Kafka hides. */
   readonly settings?: Partial<AuthorizerSettings>
 }
 
-/** Authorizes access to subjects outside the nodes: with their authorizer, over a recent copy of their ACLs and settings. */
+/** Authorizes access to subjects in a standalone registry, using a recent copy of the cluster's ACLs and settings. */
 export class ClusterAuthorizer {
   private readonly deps: ClusterAuthorizerDeps
   /** `authorizer` is null if the cluster has none. */
@@ -69,7 +69,7 @@ export class ClusterAuthorizer {
     throw new MillraceError('UNREACHABLE', message, { retriable: true, cause: failure?.error })
   }
 
-  /** Resolves when the ACLs are known, and waits for a cluster that does not respond. Rejects if it refuses. */
+  /** Loads the ACLs, retrying while the cluster is unreachable. Rejects if the cluster refuses the request. */
   async open(): Promise<void> {
     for (;;)
       try {
@@ -81,7 +81,7 @@ export class ClusterAuthorizer {
       }
   }
 
-  /** False while the ACLs cannot be read and the last ones are too old. */
+  /** False if the ACLs cannot be refreshed and the cached ACLs have expired. */
   get isAvailable(): boolean {
     return this.failure === null || this.isRecent
   }
@@ -115,7 +115,7 @@ export class ClusterAuthorizer {
     await this.reading
   }
 
-  /** A setting that the brokers hide grants nothing. */
+  /** Reads the authorizer settings. A setting that the brokers hide is assumed to grant no access. */
   private async readSettings(): Promise<AuthorizerSettings> {
     const { settings: own = {} } = this.deps
     const overridden = [
@@ -130,7 +130,7 @@ export class ClusterAuthorizer {
     return { superUsers: [], allowWithoutAcls: false, ...authorizerSettings(ofBrokers), ...own }
   }
 
-  /** A hidden value is null. Empty if the brokers deny the request. */
+  /** Returns the brokers' settings, with null for hidden values. Returns an empty map if the request is denied. */
   private async brokerSettings(): Promise<ReadonlyMap<string, string | null>> {
     const { admin } = this.deps.client
     const limits = { timeoutMs: TIMEOUT_MS }
@@ -165,7 +165,7 @@ function authorizerWith(listed: readonly ListedAcl[], settings: AuthorizerSettin
   return new StandardAuthorizer(aclsForSubjects(acls), settings)
 }
 
-/** Null for what only newer brokers know. */
+/** Converts a listed ACL. Returns null if it uses a value that only newer brokers know. */
 function toAcl({ resourceType, patternType, operation, permission, ...rest }: ListedAcl): Acl | null {
   const type = toCode(ResourceType, resourceType)
   const allowed = toCode(Operation, operation)
@@ -173,7 +173,7 @@ function toAcl({ resourceType, patternType, operation, permission, ...rest }: Li
   return { ...rest, resourceType: type, operation: allowed, pattern: patternType, permission }
 }
 
-/** The client has the names of the protocol in lower case and with hyphens. */
+/** Converts the client's name for a constant, such as `describe-configs`, to its protocol code. */
 function toCode<T extends number>(numbers: Readonly<Record<string, T>>, name: string): T | null {
   return numbers[name.toUpperCase().replaceAll('-', '_')] ?? null
 }

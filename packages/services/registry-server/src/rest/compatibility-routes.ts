@@ -45,7 +45,7 @@ function toResponse(parameters: Parameters, messages: readonly string[]): object
 
 interface Verdict {
   readonly messages: readonly string[]
-  /** Warnings about a compatible schema. Confluent's registry has none. */
+  /** Warnings about a compatible schema. This is an extension of Confluent's API. */
   readonly warnings: readonly Incompatibility[]
 }
 

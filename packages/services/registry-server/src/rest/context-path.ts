@@ -1,6 +1,9 @@
 import { DEFAULT_CONTEXT, plainContext, writeSubject } from '../subjects/names.ts'
 
-/** `/contexts/.test/subjects/orders` means the same as `/subjects/:.test:orders`. Clients put the prefix into the registry URL. */
+/**
+ * Rewrites `/contexts/.test/subjects/orders` to `/subjects/:.test:orders`. Clients select a context by adding this
+ * prefix to the registry URL.
+ */
 export function withoutContext(url: string): string {
   const [, written, path = '', query = ''] = /^\/contexts\/([^/?]+)\/([^?]+)(?:\?(.*))?$/.exec(url) ?? []
   const context = written === undefined ? null : parseContext(written)
@@ -20,7 +23,7 @@ export function withoutContext(url: string): string {
   return buildUrl([area, ...others], query)
 }
 
-/** Null if the URL can't be decoded; then no route matches it. */
+/** Decodes a context name from a URL. Returns null if it is malformed, so that no route matches. */
 function parseContext(written: string): string | null {
   try {
     const context = plainContext(decodeURIComponent(written))

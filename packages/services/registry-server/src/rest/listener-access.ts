@@ -18,7 +18,10 @@ const REFUSALS: Readonly<Record<AuthenticationProblem, readonly [status: number,
   'too many failures': [429, 'Too many failed authentication attempts from this address. Try again in a second.'],
 }
 
-/** Opens the registry to the users of the Kafka listener; without an authorizer they are unrestricted. `entered` receives the authenticated name. */
+/**
+ * Admits the users of the Kafka listener. Without an authorizer, they may do everything. Calls `entered` with each
+ * authenticated name.
+ */
 export function listenerAccess(
   httpAuthenticator: ListenerAuthenticator,
   authorizer: Authorizer | null,

@@ -25,7 +25,7 @@ export class Parameters {
     return plainSubject(this.path['subject'] ?? '')
   }
 
-  /** -1 means the latest, too. */
+  /** The version in the path. -1 is a synonym for `latest`. */
   get version(): number | 'latest' {
     const text = this.path['version'] ?? ''
     if (text === 'latest' || text === '-1') return 'latest'
@@ -99,7 +99,7 @@ export function givenSchema(body: Members): GivenSchema {
   }
 }
 
-/** An id or version that the client chooses. Clients send 0 or -1 if the registry should choose. */
+/** Reads a client-chosen ID or version. Returns null for 0 or -1, which leave the choice to the registry. */
 export function chosenNumber(body: Members, name: string): number | null {
   const value = body[name] ?? -1
   if (!Number.isSafeInteger(value) || (value as number) > HIGHEST_ID)

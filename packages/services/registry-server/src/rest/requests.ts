@@ -17,7 +17,10 @@ export class Requests {
   readonly schemas: ParsedSchemas
   readonly limits: Limits
   private readonly log: RegistryLog
-  /** `state.restarts` when everything in the log was last applied; null before. Until then, what was deleted or replaced can look as if it still existed. */
+  /**
+   * The value of `state.restarts` when the log was last read to its end, or null before that. A partly read state can
+   * still show deleted or replaced entries.
+   */
   private readRestarts: number | null = null
   private turn: Promise<unknown> = Promise.resolve()
 
@@ -32,7 +35,10 @@ export class Requests {
     return this.readRestarts === this.state.restarts
   }
 
-  /** For immutable data, such as the schema of an id. Catches up with the log only on a miss, because another instance may have just written it. */
+  /**
+   * Reads immutable data, such as the schema of an ID. Catches up with the log only on a miss, in case another instance
+   * has just written it.
+   */
   async readImmutable<T>(read: () => T): Promise<T> {
     if (!this.isRead) return this.readLatest(read)
     try {
@@ -43,7 +49,7 @@ export class Requests {
     }
   }
 
-  /** For mutable data: the response reflects everything that was written before the request. */
+  /** Reads mutable data after catching up with everything that was written before the request. */
   async readLatest<T>(read: () => T): Promise<T> {
     await this.current()
     return read()
@@ -59,8 +65,8 @@ export class Requests {
   }
 
   /**
-   * Does the costly work first, interleaved with other requests, and then decides while no other writer can write. If that needs further work, because another
-   * request has changed something in the meantime, it starts over.
+   * Makes a change in two phases: costly work, interleaved with other requests, and then the decision, with other
+   * writers excluded. Starts over if a concurrent change requires more work.
    */
   async changeAfterWork<T>(client: Client, start: () => Work<Decision<T>>): Promise<T> {
     await this.current()
@@ -81,7 +87,9 @@ export class Requests {
     this.readRestarts = this.state.restarts
   }
 
-  /** Starts over if the state restarts, because it has only some of the records then. */
+  /**
+   * Runs the work step by step. Starts over if the state is reset, because the state is incomplete while it reloads.
+   */
   private async runToCompletion<T>({ socket }: Client, start: () => Work<T>): Promise<T> {
     let work: Work<T> | null = null
     let { restarts } = this.state
@@ -96,7 +104,7 @@ export class Requests {
     }
   }
 
-  /** One costly step in each turn of the event loop, however many requests wait. */
+  /** Waits for a turn. Only one costly step runs per event loop turn, however many requests are waiting. */
   private nextTurn(): Promise<unknown> {
     return (this.turn = this.turn.then(() => setImmediate()))
   }

@@ -15,7 +15,7 @@ export function parseOutputFormat(parameters: Parameters): OutputFormat {
   return { format: parameters.text('format'), referenceFormat: parameters.text('referenceFormat') }
 }
 
-/** The text in the form that `format` asks for, or as it was registered where the language doesn't have this form. */
+/** Returns a schema in the requested format, or as registered if its type does not support that format. */
 export function formatSchema(schemas: ParsedSchemas, schema: StoredSchema, format: string): string {
   if (format === '' || format === 'default') return schema.schema
   try {

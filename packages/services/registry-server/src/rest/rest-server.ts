@@ -14,14 +14,14 @@ import { addServerRoutes, type ServerInfo, type ShownInfo } from './server-route
 import { addSettingRoutes } from './setting-routes.ts'
 import { addSubjectRoutes } from './subject-routes.ts'
 
-/** The largest schema, with quotes and line breaks escaped. */
+/** Enough for the largest schema, with its quotes and line breaks escaped. */
 const MAX_BODY_BYTES = 4 << 20
 const REQUEST_MS = 30_000
 /** The maximum length of a subject in a URL, with each character escaped. */
 const MAX_PARAMETER_CHARACTERS = 10_000
 
 const CONTENT_TYPE = 'application/vnd.schemaregistry.v1+json'
-/** Excludes those that a web page can send without a CORS preflight. */
+/** The accepted content types. Types that a web page can send without a CORS preflight are deliberately excluded. */
 const BODY_TYPES = [CONTENT_TYPE, 'application/vnd.schemaregistry+json', 'application/json', 'application/octet-stream']
 
 const ADVICE = {
@@ -38,7 +38,7 @@ export interface RestServerDeps {
   readonly hasClusterAccess?: ShownInfo['hasClusterAccess']
 }
 
-/** Confluent's REST API. */
+/** Creates the HTTP server that implements Confluent's Schema Registry REST API. */
 export function createRestServer(requests: Requests, deps: RestServerDeps): FastifyInstance {
   const { info, log, access, hasClusterAccess } = deps
   const server = fastify({
@@ -62,7 +62,7 @@ export function createRestServer(requests: Requests, deps: RestServerDeps): Fast
   })
   checkOrigins(server)
   addAccess(server, requests.state, access)
-  // Clients retry their requests while the cluster cannot serve them.
+  // Rate-limit the error log, because clients keep retrying during an outage.
   const failures = new RateLimitedLog(log, CLOCK)
   server.setErrorHandler(async (error, request, reply) => {
     const { errorCode, status, message } = toRestError(error)
@@ -104,12 +104,12 @@ function toRestError(error: unknown): RestError {
   const { statusCode, message, code } = error as { readonly [name: string]: unknown }
   // Fastify rejects some requests itself, such as one that is too large.
   if (typeof statusCode === 'number') return new RestError(statusCode, statusCode, String(message))
-  // A 403 would blame the user of the request.
+  // The registry itself was denied, so return 503. A 403 would blame the requesting user.
   if (isAuthorizationError(error))
     return new RestError(50003, 503, `The schema registry itself lacks a permission: ${String(message)}`)
   if (isAccessError(error))
     return new RestError(50003, 503, `The schema registry itself cannot authenticate: ${String(message)}`)
-  // Clients retry a request after this status, perhaps at another instance.
+  // Return 503 for retriable errors, so that clients retry, perhaps on another instance.
   return code === 'TIMED_OUT' || isRetriable(error)
     ? new RestError(50002, 503, `Operation timed out: ${String(message)}`)
     : new RestError(50001, 500, `Error in the backend data store: ${String(message ?? error)}`)

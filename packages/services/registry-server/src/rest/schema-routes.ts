@@ -13,13 +13,13 @@ import { schemaResponse, parseOutputFormat, formatSchema, versionResponse } from
 import { Parameters } from './parameters.ts'
 import type { Requests } from './requests.ts'
 
-/** With their texts. */
+/** The maximum number of full schemas in one response. */
 const MAX_SCHEMAS = 1000
 
 type Aliases = ReadonlyMap<string, readonly string[]>
 const NO_ALIASES: Aliases = new Map()
 
-/** Schemas by id, by guid, and all of them. */
+/** Adds the routes that list schemas, or look them up by ID or GUID. */
 export function addSchemaRoutes(server: FastifyInstance, requests: Requests): void {
   server.get('/schemas/types', async () => Object.keys(LANGUAGES))
   addListRoute(server, requests)
@@ -37,7 +37,7 @@ function addListRoute(server: FastifyInstance, requests: Requests): void {
       return [known, versionsFor(state, parameters, known).filter(({ subject }) => sees(subject))]
     })
     const shown = { ...parseOutputFormat(parameters), format: '' }
-    // Streamed, because all schemas together can be large.
+    // Stream the response, because the list of schemas can be large.
     return Readable.from(
       jsonList(parameters.page(all, MAX_SCHEMAS), (version) => {
         const own = (aliases.get(version.subject) ?? []).filter(sees)
@@ -54,7 +54,7 @@ function* jsonList<T>(items: readonly T[], shown: (item: T) => object): Generato
 }
 
 function versionsFor(state: RegistryState, parameters: Parameters, aliases: Aliases): readonly Version[] {
-  // Only schemas with an association have these, and there are none.
+  // These filters match only schemas with associations, which this registry does not support.
   if (['resourceType', 'associationType', 'lifecycle'].some((name) => parameters.text(name) !== '')) return []
   const isWanted = subjectFilter(parameters.text('subjectPrefix'))
   const listing = { deleted: parameters.flag('deleted'), deletedOnly: false }

@@ -9,7 +9,7 @@ import type { Requests } from './requests.ts'
 
 /** What the registry reports about itself. */
 export interface ServerInfo {
-  /** The ID of the cluster that has the topic. */
+  /** The ID of the cluster that stores the schemas topic. */
   readonly clusterId: string
   readonly version: string
 }
@@ -32,18 +32,21 @@ export function addServerRoutes(server: FastifyInstance, requests: Requests, inf
   server.get('/v1/metadata/deployment', async () => ({ attributes: [] }))
   server.get('/readyz', async (_, reply) => {
     const { broken } = requests.state
-    // Probes are not authenticated, so the reason is only in the log.
+    // Probes are not authenticated, so the response omits the reason.
     if (info.hasClusterAccess?.() === false)
       return reply.code(503).send({ status: 'the registry cannot access the cluster; see its log' })
     if (!(await hasRead(requests))) return reply.code(503).send({ status: 'reading the schemas' })
-    // The error of a record can disclose some of its content.
+    // A secured registry shows only offsets, because an error message can disclose a record's content.
     return { status: 'ready', brokenRecords: info.isOpen ? broken : broken.map(({ offset }) => ({ offset })) }
   })
   addContextRoutes(server, requests)
   addAssociationRoutes(server)
 }
 
-/** Once is enough: a registry that has read its topic serves schemas even while the cluster is unavailable. */
+/**
+ * Whether the topic has been read once. After that, the registry can serve schemas even while the cluster is
+ * unavailable.
+ */
 async function hasRead(requests: Requests): Promise<boolean> {
   if (!requests.isRead) await requests.readLatest(() => null).catch(() => null)
   return requests.isRead
@@ -67,8 +70,8 @@ function addContextRoutes(server: FastifyInstance, requests: Requests): void {
 }
 
 /**
- * Serializers ask for the subject that a topic is associated with before their first record. Only a response with the status 404 and a code that begins with it
- * lets them use the name of the topic; any other error stops them.
+ * Responds to association lookups with "not found". Serializers make this lookup before their first record, and fall
+ * back to the topic name only for status 404 with an error code that starts with 404.
  */
 function addAssociationRoutes(server: FastifyInstance): void {
   for (const path of ['/associations', '/associations/*', '/associations:batch'])

@@ -9,7 +9,7 @@ import type { Requests } from './requests.ts'
 /** Each route also exists without a subject, for the default context. */
 const PATHS = ['', '/:subject']
 
-/** Compatibility levels with their related settings, and modes. */
+/** Adds the `/config` and `/mode` routes. */
 export function addSettingRoutes(server: FastifyInstance, requests: Requests): void {
   for (const path of PATHS) {
     addConfigRoutes(server, requests, `/config${path}`)
@@ -45,7 +45,10 @@ function addConfigRoutes(server: FastifyInstance, requests: Requests, path: stri
   })
 }
 
-/** The current values of what the request named; the level if it named nothing. Requests and their responses call it `compatibility`. */
+/**
+ * Builds a response with the settings that the request named, or the compatibility level if it named none. This API
+ * calls the level `compatibility`.
+ */
 function asRequested({ compatibilityLevel: compatibility, ...others }: Config, body: object): object {
   const named = Object.keys(body).length === 0 ? { compatibility } : body
   return Object.fromEntries(Object.entries({ compatibility, ...others }).filter(([name]) => name in named))

@@ -13,7 +13,7 @@ import type { ServerInfo } from './server-routes.ts'
 const CLOSE_TIMEOUT_MS = 3_000
 
 export interface RegistryOptions {
-  /** Reads and writes the records. */
+  /** Opens the log that stores the registry's records. */
   readonly topic: OpenRegistryLog
   readonly log: Logger
   readonly host: string
@@ -23,11 +23,14 @@ export interface RegistryOptions {
   readonly limits?: Partial<Limits>
   /** Null disables authentication and authorization. */
   readonly access?: RegistryAccess | null
-  /** False while its own credentials or ACLs keep the registry from serving. It is not ready then. */
+  /**
+   * Returns false while the cluster rejects the registry's own credentials or permissions. The readiness probe then
+   * fails.
+   */
   readonly hasClusterAccess?: () => boolean
-  /** Whether it writes only what requests change, because the topic may belong to another registry. Default false. */
+  /** Whether to write only in response to requests, for a topic that may belong to another registry. Default false. */
   readonly isPassive?: boolean
-  /** Serves at `host` and `port` in another way than Node's own, such as with TLS. */
+  /** A custom way to listen on `host` and `port`, for example with TLS. */
   readonly serve?: Serve
 }
 
@@ -36,7 +39,7 @@ export type Serve = (server: Server, at: { readonly host: string; readonly port:
 
 export interface Served {
   readonly url: string
-  /** Accepts no further connections, and closes those that are open when `answered` resolves; at once without it. */
+  /** Stops accepting connections. Closes the open connections when `answered` resolves, or at once if it is omitted. */
   close(answered?: Promise<void>): Promise<void>
 }
 
@@ -82,9 +85,12 @@ function portTaken(address: { readonly host: string; readonly port: number }, ca
   return new MillraceError('PORT_TAKEN', message, { cause, fix: 'Stop the other process, or choose another port.' })
 }
 
-/** Wraps the log, to record the highest ids of another registry as soon as its topic has been read. No request waits for that. */
+/**
+ * Wraps the log so that, once the topic is read, the highest IDs that another registry assigned are recorded in the
+ * background.
+ */
 function reservingIds(records: RegistryLog, state: RegistryState, log: Logger): RegistryLog {
-  /** `state.restarts` when the ids were last checked. */
+  /** The value of `state.restarts` when the IDs were last checked. */
   let checked: number | null = null
   const keep = (): void => {
     if (unrecordedIdsRecords(state).length === 0) return
@@ -128,7 +134,7 @@ class OpenRequests {
     })
   }
 
-  /** Resolves when all have completed, or after this timeout. From now on, each response closes its connection. */
+  /** Waits up to `timeoutMs` for the in-flight requests. From now on, each response closes its connection. */
   async end(timeoutMs: number): Promise<void> {
     this.isEnding = true
     for (const response of this.responses) response.shouldKeepAlive = false

@@ -15,7 +15,7 @@ function parseListing(parameters: Parameters): Listing {
   return { deleted: parameters.flag('deleted'), deletedOnly: parameters.flag('deletedOnly') }
 }
 
-/** Subjects, their versions, and new schemas. */
+/** Adds the routes for subjects, their versions and schema registration. */
 export function addSubjectRoutes(server: FastifyInstance, requests: Requests): void {
   addReadingRoutes(server, requests)
   addVersionRoutes(server, requests)
@@ -120,7 +120,8 @@ function addChangingRoutes(server: FastifyInstance, requests: Requests): void {
     })
     const { schema } = registered
     const shown = parseOutputFormat(parameters)
-    // Clients cache this response in place of what they sent. The Python client sends compiled .proto files, and can read nothing else later.
+    // Echo the schema as it was sent, because clients cache the response. The Python client sends compiled .proto
+    // files, and cannot read any other form.
     const text = shown.format === '' ? { schema: draft.given.schema } : {}
     return { id: schema.id, version: registered.version, ...schemaResponse(schemas, schema, shown), ...text }
   })
@@ -138,7 +139,7 @@ function addChangingRoutes(server: FastifyInstance, requests: Requests): void {
   })
 }
 
-/** The schema in the body of a request, for the subject in its URL. */
+/** Parses the schema in a request's body, for the subject in its URL. */
 export function parseDraft(
   { state, schemas }: Requests,
   request: FastifyRequest,

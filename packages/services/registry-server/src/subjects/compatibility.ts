@@ -11,14 +11,14 @@ import type { Work } from './work.ts'
 
 export interface Comparison {
   readonly draft: Draft
-  /** The metadata of the new schema, because versions of other compatibility groups are not compared. */
+  /** The new schema's metadata, which determines its compatibility group. Versions in other groups are not compared. */
   readonly metadata: Metadata | null
   readonly config: FullConfig
   readonly schemas: ParsedSchemas
   readonly limits: Limits
 }
 
-/** The versions that a new one must be compatible with, from the latest on. */
+/** Returns the versions that a new schema must be compatible with, latest first. */
 export function versionsToCompare(live: readonly Version[], { metadata, config }: Comparison): readonly Version[] {
   const { compatibilityGroup: group, compatibilityLevel: level } = config
   if (level === 'NONE') return []
@@ -27,7 +27,7 @@ export function versionsToCompare(live: readonly Version[], { metadata, config }
   return level.endsWith('_TRANSITIVE') ? same.toReversed() : same.slice(-1)
 }
 
-/** Why the schema is not compatible with the first of these versions that rejects it; empty if it is with all. */
+/** Returns the problems with the first incompatible version, or an empty list if all versions are compatible. */
 export function* incompatibilities(versions: readonly Version[], comparison: Comparison): Work<readonly string[]> {
   const { draft, config, limits } = comparison
   const { compatibilityLevel: level } = config
@@ -56,7 +56,9 @@ function* messagesAbout(other: Version, comparison: Comparison): Work<readonly s
   )
 }
 
-/** Compares in the directions that the level names. The version must be of the same language. */
+/**
+ * Compares backward, forward or both, as the compatibility level requires. The version must have the same schema type.
+ */
 export function* compareWith(
   { schema }: Version,
   about: CompatibilityCheck['about'],
@@ -72,7 +74,10 @@ export function* compareWith(
   return found
 }
 
-/** The description of an incompatibility for a user who registers a schema, and knows a new and an old one, but no reader and writer. */
+/**
+ * Rewords "reader" and "writer" as the new and the old schema, which is how a user who registers a schema thinks of
+ * them.
+ */
 export function byAge(description: string, isReaderNew: boolean): string {
   return description.replaceAll(
     /\bthe (reader|writer)(?:'s schema\b)?/g,
@@ -91,7 +96,7 @@ function reservedBy(metadata: Metadata | null): readonly string[] {
   return names.filter((name) => name !== '')
 }
 
-/** Names that the metadata reserves may not be used, nor released by a later version. */
+/** Checks that no field uses a name that the metadata reserves, and that no earlier reservation is dropped. */
 export function reservationProblems(
   fields: readonly string[],
   metadata: Metadata | null,

@@ -15,10 +15,12 @@ export type Level = (typeof LEVELS)[number]
 export const MODES = ['READWRITE', 'READONLY', 'READONLY_OVERRIDE', 'IMPORT'] as const
 export type Mode = (typeof MODES)[number]
 
-/** The settings of a subject, a context or all of them. Missing ones are inherited from the enclosing scope. */
+/**
+ * The settings of a subject, a context or the whole registry. Unset settings are inherited from the enclosing scope.
+ */
 export interface Config {
   readonly compatibilityLevel?: Level
-  /** The subject to which this one resolves. */
+  /** Makes this subject an alias of the named subject. */
   readonly alias?: string
   readonly aliasForDeks?: string
   readonly normalize?: boolean
@@ -26,7 +28,7 @@ export interface Config {
   readonly validateNewSchemas?: boolean
   readonly validateRules?: boolean
   readonly compatibilityPolicy?: string
-  /** The property of the metadata that divides the versions of a subject into groups. Only versions of one group must be compatible. */
+  /** The metadata property that groups a subject's versions. Compatibility is checked only within a group. */
   readonly compatibilityGroup?: string
   readonly defaultMetadata?: Metadata
   readonly overrideMetadata?: Metadata
@@ -72,11 +74,11 @@ function parseLevel(value: unknown): Level {
   return level
 }
 
-/** Requests name the level `compatibility`, responses and records `compatibilityLevel`. */
+/** Requests call the level `compatibility`, while responses and records call it `compatibilityLevel`. */
 const nameIn = (request: Readonly<Record<string, unknown>>, setting: string): string =>
   setting === 'compatibilityLevel' && !(setting in request) ? 'compatibility' : setting
 
-/** Changes what the request names. Null unsets a setting. */
+/** Applies the settings in a request, and keeps the rest. Null unsets a setting. */
 export function applyConfigChange(before: Config, request: Readonly<Record<string, unknown>>): Config {
   const config: Record<string, unknown> = { ...before }
   for (const [setting, check] of Object.entries(CHECKS)) {
@@ -90,7 +92,10 @@ export function applyConfigChange(before: Config, request: Readonly<Record<strin
   return config
 }
 
-/** Reads a record of the topic. Rules that another registry has accepted are not validated again; unknown members are omitted. */
+/**
+ * Parses a stored config, dropping unknown members. Rules are not validated again, because another registry may have
+ * accepted them.
+ */
 export function storedConfig(value: Readonly<Record<string, unknown>>): Config {
   const known = Object.keys(CHECKS).flatMap((setting) => {
     const stored = value[setting] ?? null
@@ -106,7 +111,7 @@ export function parseMode(value: unknown): Mode {
   return mode
 }
 
-/** A context that Confluent's registry forwards to another registry accepts no schemas here. */
+/** Parses a stored mode. Confluent's FORWARD mode is not supported, and is treated as READONLY. */
 export function storedMode(value: unknown): Mode {
   return value === 'FORWARD' ? 'READONLY' : parseMode(value)
 }

@@ -28,13 +28,13 @@ export interface Contract {
   readonly ruleSet: RuleSet | null
 }
 
-/** Clients may write the version that they expect into the metadata. */
+/** The metadata property in which a client can state the version that it expects. */
 export const VERSION_PROPERTY = 'confluent:version'
 
 const KINDS = ['TRANSFORM', 'CONDITION']
 const MODES = { migrationRules: ['UPGRADE', 'DOWNGRADE', 'UPDOWN'], other: ['WRITE', 'READ', 'WRITEREAD'] }
 
-/** The maximum length of metadata or rules, as JSON. The largest in practice are a tenth of it. */
+/** The maximum length of metadata or rules as JSON. This is ten times the largest seen in practice. */
 const MAX_CHARACTERS = 200_000
 
 type Members = Record<string, unknown>
@@ -118,7 +118,7 @@ export function mergeRuleSets(under: RuleSet | null, over: RuleSet | null): Rule
   return { ...under, ...over, ...(Object.fromEntries(merged) as RuleSet) }
 }
 
-/** The metadata with the number of the version, if they name one; `null` removes it. */
+/** Updates the version property if the metadata has one. A null `version` removes it. */
 export function withVersion(metadata: Metadata | null, version: number | null): Metadata | null {
   if (metadata?.properties?.[VERSION_PROPERTY] === undefined) return metadata
   const { [VERSION_PROPERTY]: _, ...others } = metadata.properties
@@ -135,7 +135,10 @@ const sortedEntries = (value: unknown): readonly [string, unknown][] =>
 const sortedTexts = (value: unknown): Iterable<string> => new Set(Array.isArray(value) ? value.map(String).sort() : [])
 const flagged = (value: object | null): readonly string[] => (value === null ? [] : ['\u0001'])
 
-/** The parts of metadata and rules that go into the guid of a schema, in the order of Confluent's clients. */
+/**
+ * Returns the parts of the metadata and rules that are hashed into a schema's GUID, in the order that Confluent's
+ * clients use.
+ */
 export function partsOfContract(contract: Contract): readonly string[] {
   return contract.metadata === null && contract.ruleSet === null ? [] : [...parts(contract)]
 }

@@ -9,7 +9,7 @@ import type { Version } from './stored-schema.ts'
 
 export interface SubjectDeletion {
   readonly subject: string
-  /** Only after a soft deletion, which keeps the schemas for the records that have their ids. */
+  /** Whether to delete permanently. This requires an earlier soft deletion, which keeps schemas readable by ID. */
   readonly permanent: boolean
 }
 
@@ -32,13 +32,16 @@ export function deleteSubject(
   checkReferences(state, versions)
   const answer = versions.map(({ version }) => version)
   if (permanent) return { records: permanentDeletion(state, versions), answer }
-  // This includes those that were deleted before, because compaction keeps only the last of these records.
+  // Cover previously deleted versions too, because compaction keeps only the last DELETE_SUBJECT record.
   const version = all.at(-1)?.version
   const record: NewRecord = { key: { keytype: 'DELETE_SUBJECT', subject, magic: 0 }, value: { subject, version } }
   return { records: [...clearedDeletion(state, subject), record], answer }
 }
 
-/** Only the subject's last DELETE_SUBJECT record hides cleared versions, so they would reappear when compaction replaces it. */
+/**
+ * Returns tombstones for a subject's cleared versions. Only the current DELETE_SUBJECT record hides them, so they would
+ * reappear once compaction replaces it.
+ */
 function clearedDeletion(state: RegistryState, subject: string): readonly NewRecord[] {
   const records = state.schemas
     .clearedVersions(subject)
@@ -110,12 +113,15 @@ function checkReferences({ schemas }: RegistryState, versions: readonly Version[
   }
 }
 
-/** The deleted versions that others reference, directly or transitively. Records of a soft deleted schema are still read, so it must keep its meaning. */
+/**
+ * Returns the versions in `deleted` that other schemas still reference, directly or transitively. Soft-deleted schemas
+ * count, because consumers still read their records.
+ */
 function stillNeeded(schemas: SchemaIndex, deleted: readonly Version[]): ReadonlySet<Version> {
   const gone = new Set(deleted)
   const hasReferrer = ({ subject, version }: Version): boolean =>
     schemas.referrersOf(subject, version).some((one) => !gone.has(one))
-  // Grows during the iteration.
+  // A work list, which grows while the loop iterates over it.
   const needed = new Set(deleted.filter(hasReferrer))
   for (const { schema } of needed)
     for (const { subject, version } of schema.references) {

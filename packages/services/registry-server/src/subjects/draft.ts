@@ -21,20 +21,20 @@ export interface GivenSchema {
   readonly references: readonly Reference[]
   readonly metadata: Metadata | null
   readonly ruleSet: RuleSet | null
-  /** With its id from another registry, whose schemas may refer to deleted ones. */
+  /** Whether the schema is imported with its ID from another registry. It may then refer to deleted schemas. */
   readonly isImported: boolean
 }
 
-/** A schema that was read with its references. */
+/** A parsed schema with its resolved references. */
 export interface ReadSchema {
   readonly parsed: ParsedSchema
-  /** With resolved version numbers. */
+  /** The references, with -1 resolved to a version number. */
   readonly references: readonly Reference[]
   readonly targets: readonly Version[]
-  /** Cached results about other schemas. */
+  /** Cached results of comparisons with other schemas. */
   readonly problems: Map<string, readonly Incompatibility[]>
   readonly forms: Map<Form, string | null>
-  /** See `ParsedSchema.former`. */
+  /** Cached results of `ParsedSchema.legacyText`. */
   readonly former: Map<boolean, string>
 }
 
@@ -44,7 +44,9 @@ export class Draft {
   readonly context: string
   private readonly index: SchemaIndex
   private readonly schemas: ParsedSchemas
-  /** Only a search among deleted versions may refer to retained ones. */
+  /**
+   * Whether references may resolve to retained versions. This is allowed only in lookups that include deleted versions.
+   */
   private readonly findsRetained: boolean
   private last: ReadSchema | null = null
 
@@ -80,7 +82,10 @@ export class Draft {
     }
   }
 
-  /** New schemas may not reference what was deleted. Those that are registered already may, after an import. */
+  /**
+   * Rejects references to deleted versions. This applies only to new schemas: an imported schema may already have such
+   * references.
+   */
   checkReferences({ references }: ReadSchema): void {
     for (const reference of references)
       if (resolveTarget(this.index, this.context, reference).deleted)
@@ -123,7 +128,9 @@ export interface CompatibilityCheck {
   readonly about: 'problems' | 'warnings'
 }
 
-/** Why clients with one of the two schemas can't read what was written with the other. */
+/**
+ * Returns the incompatibilities between the new schema and a stored schema, in the direction that `isReader` selects.
+ */
 export function* problemsBetween(
   read: ReadSchema,
   other: StoredSchema,

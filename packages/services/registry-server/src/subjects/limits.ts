@@ -1,17 +1,20 @@
 import { BUDGETS } from '@millrace/base'
 
-/** What clients can make a registry keep in memory, and do for one request. Far above what is used in practice. */
+/** Limits on the registry's memory, and on its work per request. They are far above normal use. */
 export interface Limits {
   /** The total size of all schemas. */
   readonly characters: number
   readonly versions: number
   readonly versionsOfSubject: number
-  /** Per request with a transitive level. */
+  /** The most versions that one request compares under a transitive compatibility level. */
   readonly comparedVersions: number
   readonly contexts: number
-  /** Levels and modes of subjects and contexts. */
+  /** The maximum number of stored configs and modes, across subjects and contexts. */
   readonly settings: number
-  /** The size of one record: a schema with its references, metadata and rules. The default limit of brokers is a little more than a million. */
+  /**
+   * The maximum size of a record: a schema with its references, metadata and rules. Brokers accept just over a million
+   * bytes by default.
+   */
   readonly recordBytes: number
 }
 

@@ -10,13 +10,13 @@ import type { Work } from './work.ts'
 export interface Search {
   readonly draft: Draft
   readonly schemas: ParsedSchemas
-  /** Also finds equivalent schemas, such as a .proto file with its options in another order. */
+  /** Whether equivalent schemas also match, such as a .proto file with its options in another order. */
   readonly normalize: boolean
 }
 
 /**
- * The version that a client means: the latest one with its schema and this contract, or else with those parts of a contract that the client has sent. Most clients
- * know nothing of metadata and rules that others have added since.
+ * Finds the latest version with the client's schema and this contract (metadata and rules). Failing that, matches only
+ * the contract parts that the client sent, because most clients do not know what others have added.
  */
 export function* knownVersion(versions: readonly Version[], contract: Contract, search: Search): Work<Version | null> {
   const { given } = search.draft
@@ -47,7 +47,7 @@ function* findMatchingVersion(versions: readonly Version[], search: Search): Wor
     sameReferences(read.references, schema.references, draft.context)
   const isSame = (version: Version): boolean =>
     version.schema.schema === read.parsed.canonical && hasReferences(version)
-  // First without parsing them, which is enough for most requests.
+  // Try an exact match first. It needs no parsing, and is enough for most requests.
   const same = candidates.find(isSame)
   if (same !== undefined) return same
   for (const version of candidates) if (yield* isEquivalent(version.schema, read, search)) return version
@@ -57,7 +57,10 @@ function* findMatchingVersion(versions: readonly Version[], search: Search): Wor
   return null
 }
 
-/** Metadata may name the version that the client expects. A number that no version has asks for a new one. */
+/**
+ * Whether this version matches the version number in the client's metadata, if any. An unused number requests a new
+ * version.
+ */
 function isNamedBy(contract: Contract, { version, schema }: Version): boolean {
   const wanted = contract.metadata?.properties?.[VERSION_PROPERTY]
   return wanted === undefined || wanted === (schema.metadata?.properties?.[VERSION_PROPERTY] ?? String(version))
@@ -66,13 +69,13 @@ function isNamedBy(contract: Contract, { version, schema }: Version): boolean {
 function* isEquivalent(schema: StoredSchema, read: ReadSchema, search: Search): Work<boolean> {
   const { draft, schemas, normalize } = search
   if (sameReferences(read.references, schema.references, draft.context)) {
-    // Another registry may have written it in another way.
+    // Compare canonical forms, because another registry may have formatted the stored text differently.
     if ((yield* formOfDraft(read, 'canonical')) === (yield* schemas.formHash(schema, 'canonical'))) return true
     // Karapace stores JSON schemas with the members of objects sorted by name.
     const form = normalize ? 'normalized' : schema.schemaType === 'JSON' ? 'canonical' : null
     return form !== null && (yield* formOfDraft(read, 'normalized')) === (yield* schemas.formHash(schema, form))
   }
-  // Serializers for Avro send a schema with all its types in it, also if it was registered with references.
+  // Avro serializers send a schema with all types inlined, even if it was registered with references.
   if (schema.schemaType !== 'AVRO' || read.references.length > 0) return false
   const resolved = yield* formOfDraft(read, 'resolved')
   return resolved !== null && resolved === (yield* schemas.formHash(schema, 'resolved'))
@@ -88,7 +91,7 @@ function cachedContractIds(schema: StoredSchema): ContractIds {
   return getOrInsert(contractIds, schema, () => computeContractIds(schema))
 }
 
-/** The same for the same metadata, except for the version that they name, and for the same rules. */
+/** Computes keys for comparing metadata and rules. The version property of the metadata is ignored. */
 function computeContractIds({ metadata, ruleSet }: Contract): ContractIds {
   const unnumbered = withVersion(metadata, null)
   const { tags, properties, sensitive } = unnumbered ?? {}

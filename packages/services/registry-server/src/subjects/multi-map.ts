@@ -1,4 +1,6 @@
-/** Values by key. In a large registry most keys have a single value, which needs no set of its own. */
+/**
+ * A map from each key to a set of values. Most keys have a single value, which is stored without a set to save memory.
+ */
 export class MultiMap<Key, Value extends object> {
   private readonly groups = new Map<Key, Value | Set<Value>>()
 

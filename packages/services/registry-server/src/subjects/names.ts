@@ -1,22 +1,22 @@
 import { restErrors, type RestError } from './rest-error.ts'
 
 export const DEFAULT_CONTEXT = '.'
-/** Has settings for all contexts, and no subjects. */
+/** A pseudo-context whose settings apply to all contexts. It has no subjects. */
 export const GLOBAL_CONTEXT = '.__GLOBAL'
 
-/** Longer than any topic name with a suffix. */
+/** The maximum length of a subject, which leaves room for any topic name plus a suffix. */
 const MAX_CHARACTERS = 1000
-/** Names with a meaning of their own in Confluent's registry. */
+/** Subject names that Confluent's registry reserves. */
 const RESERVED = ['__GLOBAL', '__EMPTY']
 
-/** A subject of a context. Without a name it stands for the context itself. */
+/** A subject's context and name. An empty name refers to the context itself. */
 export interface SubjectName {
-  /** Begins with a dot. */
+  /** The context's name, including its leading dot. */
   readonly context: string
   readonly name: string
 }
 
-/** Clients write `:.context:name`, and only `name` in the default context. */
+/** Parses `:.context:name`, or a plain `name` in the default context. */
 export function parseSubject(text: string): SubjectName {
   if (!text.startsWith(':.')) return { context: DEFAULT_CONTEXT, name: text }
   const end = text.indexOf(':', 1)
@@ -28,17 +28,17 @@ export function writeSubject({ context, name }: SubjectName): string {
   return context === DEFAULT_CONTEXT ? name : `:${context}:${name}`
 }
 
-/** The same subject always gets the same text, such as `orders` for `:.:orders`. */
+/** Returns the canonical spelling of a subject, such as `orders` for `:.:orders`. */
 export function plainSubject(text: string): string {
   return writeSubject(parseSubject(text))
 }
 
-/** The name of a context in a URL, which some clients write as `:.test:`. */
+/** Strips the colons from a context name in a URL, which some clients write as `:.test:`. */
 export function plainContext(text: string): string {
   return text.replace(/^:(.*?):?$/, '$1')
 }
 
-/** A reference without a context means the context of the schema that has it. */
+/** Qualifies a referenced subject. If it names no context, it is in the context of the referring schema. */
 export function subjectOfReference(reference: string, context: string): string {
   return reference.startsWith(':.') ? plainSubject(reference) : writeSubject({ context, name: reference })
 }
@@ -52,11 +52,11 @@ export function checkSubject(subject: string): void {
   checkSettingsSubject(subject)
 }
 
-/** Throws if there can't be settings for this subject or context. */
+/** Throws if the name is not a valid subject or context for settings. */
 export function checkSettingsSubject(subject: string): void {
   if (subject.length > MAX_CHARACTERS) throw invalid(subject, `it has more than ${MAX_CHARACTERS} characters`)
   if (/\p{Cc}/u.test(subject)) throw invalid(subject, 'it has control characters')
-  // Its records would be read as those of another subject.
+  // Such a name would be stored, and then read back as a different subject.
   if (plainSubject(subject) !== subject) throw invalid(subject, 'it has more than one context')
 }
 
@@ -64,7 +64,7 @@ function invalid(subject: string, problem: string): RestError {
   return restErrors.invalidSubject(`The subject '${subject.slice(0, 100)}' is not valid: ${problem}.`)
 }
 
-/** Which subjects a list has: `:*:orders` means those of all contexts that begin with `orders`. */
+/** Builds the filter for a subject prefix. `:*:orders` matches subjects that begin with `orders` in any context. */
 export function subjectFilter(prefix: string): (subject: SubjectName) => boolean {
   if (prefix.startsWith(':*:')) {
     const wanted = prefix.slice(3)

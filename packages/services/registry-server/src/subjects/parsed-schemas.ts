@@ -12,7 +12,7 @@ export type Form = 'canonical' | 'normalized' | 'resolved'
 /** Parses stored schemas with their references, with an LRU cache. */
 export class ParsedSchemas {
   private readonly index: SchemaIndex
-  /** The most recently used are at the end. */
+  /** The LRU cache, with the most recently used schemas last. */
   private readonly recent = new Map<StoredSchema, { readonly parsed: ParsedSchema; readonly characters: number }>()
   private characters = 0
   private forms = noForms()
@@ -22,7 +22,9 @@ export class ParsedSchemas {
     this.index = index
   }
 
-  /** Throws `InvalidSchema` if it can't be parsed, such as one of another registry. */
+  /**
+   * Parses a stored schema. Throws `InvalidSchema` if that fails, as it can for a schema that another registry wrote.
+   */
   read(schema: StoredSchema): ParsedSchema {
     this.dropStaleEntries()
     const known = this.recent.get(schema)
@@ -44,7 +46,7 @@ export class ParsedSchemas {
     return parsed
   }
 
-  /** A hash that two schemas share if they have the same form. Null if the schema can't be parsed. */
+  /** Returns the hash of a schema's text in the given form, or null if the schema cannot be parsed. */
   *formHash(schema: StoredSchema, form: Form): Work<string | null> {
     this.dropStaleEntries()
     const known = this.forms[form].get(schema)
@@ -88,7 +90,7 @@ export class ParsedSchemas {
       if (further === undefined) {
         if (known.size >= MAX_REFERENCES)
           throw new InvalidSchema(`the schema has more than ${MAX_REFERENCES} references, with those of its references`)
-        // An import can create a cycle of references.
+        // Store a placeholder to stop the recursion, because an import can create a cycle of references.
         known.set(schema, [])
         further = this.resolve(schema.context, schema.references, known)
         known.set(schema, further)
@@ -102,14 +104,14 @@ function noForms(): Readonly<Record<Form, WeakMap<StoredSchema, string | null>>>
   return { canonical: new WeakMap(), normalized: new WeakMap(), resolved: new WeakMap() }
 }
 
-/** Each list of references once, because several schemas may share it. */
+/** Sums the sizes of the referenced schemas. A list of references that several schemas share counts once. */
 function countCharacters(references: readonly ResolvedReference[], seen = new Set<unknown>()): number {
   if (seen.has(references)) return 0
   seen.add(references)
   return references.reduce((sum, { schema, references }) => sum + schema.length + countCharacters(references, seen), 0)
 }
 
-/** Null if the language does not have this form. */
+/** Hashes a schema's text in the given form. Returns null if the schema type lacks that form. */
 export function hashOfForm(schema: ParsedSchema, form: Form): string | null {
   const text = form === 'resolved' ? schema.formatted(form) : schema[form]
   return text === null ? null : hash('sha256', text, 'base64')
@@ -121,7 +123,7 @@ export function resolveTarget(index: SchemaIndex, context: string, reference: Re
   return target
 }
 
-/** Why a schema with this reference can't be read. */
+/** Returns the error message for a missing reference. */
 export function missing({ name, subject, version }: Reference): string {
   return `the reference ${name} needs ${version === -1 ? 'a version' : `version ${version}`} of subject '${subject}', which doesn't exist`
 }

@@ -14,7 +14,7 @@ export interface Listing {
   readonly deletedOnly: boolean
 }
 
-/** The versions of a subject that a client wants to see. */
+/** Lists a subject's versions, with or without deleted versions as requested. */
 export function listVersions(
   { schemas }: RegistryState,
   subject: string,
@@ -28,7 +28,7 @@ export function listSubjects(state: RegistryState, prefix: string, listing: List
   const isWanted = subjectFilter(prefix)
   return state.schemas.names.filter((subject) => {
     if (!isWanted(parseSubject(subject))) return false
-    // A subject is treated as deleted when nothing of it is left.
+    // A subject counts as deleted when it has no live versions.
     if (listing.deletedOnly) return state.schemas.live(subject).length === 0
     return listVersions(state, subject, listing).length > 0
   })
@@ -42,7 +42,7 @@ export function getVersion(
     deleted,
   }: { readonly subject: string; readonly version: number | 'latest'; readonly deleted: boolean },
 ): Version {
-  // Readers of old records ask for what their schemas refer to.
+  // Include retained versions, because consumers of old records need the references of deleted schemas.
   const referenced = deleted && version !== 'latest' ? state.schemas.referenced(subject, version) : null
   if (referenced !== null) return referenced
   const versions = listVersions(state, subject, { deleted, deletedOnly: false })
@@ -53,8 +53,8 @@ export function getVersion(
 }
 
 /**
- * Each context has its own ids, so a client specifies the subject for which it needs the schema. If it omits the context, the one that has this subject with
- * this id is meant.
+ * Looks up a schema by ID. IDs are unique only per context, so `subject` selects the context. If it names no context,
+ * the lookup uses the context in which that subject has this ID.
  */
 export function schemaWithId({ schemas, broken }: RegistryState, id: number, subject: string): StoredSchema {
   const { context, name } = parseSubject(subject)
@@ -71,14 +71,17 @@ export function schemaWithId({ schemas, broken }: RegistryState, id: number, sub
   throw record === undefined ? restErrors.noSchema(id) : restErrors.brokenSchema(id, record)
 }
 
-/** Whether a registration in another context could change the result of `schemaWithId`, because the subject does not have this schema. */
+/**
+ * Whether `schemaWithId` fell back to a schema that the subject does not use. A registration in another context could
+ * change that result.
+ */
 export function isFallback(state: RegistryState, schema: StoredSchema, subject: string): boolean {
   const { context, name } = parseSubject(subject)
   if (context !== DEFAULT_CONTEXT || name === '' || state.schemas.contextNames.length < 2) return false
   return usesOf(state, schema, { subject, deleted: true }).length === 0
 }
 
-/** Where a schema is used: in all subjects, or in the one that is named. */
+/** Returns the versions that use a schema, optionally only in one subject. */
 export function usesOf(
   { schemas }: RegistryState,
   schema: StoredSchema,
@@ -90,7 +93,10 @@ export function usesOf(
     .filter((version) => (deleted || !version.deleted) && (name === '' || parseSubject(version.subject).name === name))
 }
 
-/** The version that is returned for a schema: the latest one of the requested subject, or of the first one that the user may read. */
+/**
+ * Picks the version to report with a schema: the latest in the requested subject, or else in the first subject that the
+ * user may read.
+ */
 export function mainUse(
   { schemas }: RegistryState,
   schema: StoredSchema,
@@ -113,7 +119,7 @@ export interface LookupRequest extends Listing {
   readonly normalize: boolean
 }
 
-/** The version that has the schema of a client. */
+/** Finds the version under which the client's schema is registered. */
 export function* lookUp(state: RegistryState, schemas: ParsedSchemas, request: LookupRequest): Work<Version> {
   const { subject, draft } = request
   const versions = listVersions(state, subject, request)

@@ -5,7 +5,7 @@ import type { SchemaIndex } from './schema-index.ts'
 import type { RegistryState } from './state.ts'
 import type { NewVersion, Version } from './stored-schema.ts'
 
-/** A record as Confluent's registry writes it: without a type for Avro, and without what is empty. */
+/** Builds a SCHEMA record as Confluent's registry does, omitting empty members and the default type AVRO. */
 export function schemaRecord({ subject, version, deleted, isMeant, schema: stored }: NewVersion): NewRecord {
   const { id, schemaType, references, metadata, ruleSet, schema } = stored
   const value = {
@@ -23,32 +23,43 @@ export function schemaRecord({ subject, version, deleted, isMeant, schema: store
   return { key: { keytype: 'SCHEMA', subject, version, magic: 1 }, value }
 }
 
-/** For a version that is deleted permanently, but still referred to. Other registries treat it as a soft deleted one. */
+/**
+ * Builds the record of a version that is permanently deleted but still referenced. Other registries read it as
+ * soft-deleted.
+ */
 export function retainedRecord(version: NewVersion): NewRecord {
   const { key, value } = schemaRecord({ ...version, deleted: true })
   return { key, value: { ...(value as object), retained: true } }
 }
 
-/** A context gets a record with its first subject. */
+/** Returns the record that creates a context, or nothing if the context exists. */
 export function contextRecords({ namedContexts }: RegistryState, context: string): readonly NewRecord[] {
   if (context === DEFAULT_CONTEXT || namedContexts.has(context)) return []
   const tenant = 'default'
   return [{ key: { keytype: 'CONTEXT', tenant, context, magic: 0 }, value: { tenant, context } }]
 }
 
-/** After compaction nothing else would show which ids were assigned, and a new schema could get one that old records have. */
+/**
+ * Records the highest assigned IDs. Without this, the ID of a deleted schema could be reused after compaction, while
+ * old records still carry it.
+ */
 export function highestIdsRecord(schemas: SchemaIndex, without: string | null = null): NewRecord {
   const ids = Object.entries(schemas.highestIds).filter(([context]) => context !== without)
   return { key: { keytype: 'NOOP', magic: 0 }, value: { highestIds: Object.fromEntries(ids) } }
 }
 
-/** With a key of its own, because one record could not hold all contexts that were ever deleted. */
+/**
+ * Records the highest ID of a deleted context under a separate key, because one record could not hold all deleted
+ * contexts.
+ */
 export function formerIdsRecords(schemas: SchemaIndex, context: string): readonly NewRecord[] {
   const id = schemas.highestId(context)
   return id === 0 ? [] : [{ key: { keytype: 'NOOP', context, magic: 0 }, value: { highestIds: { [context]: id } } }]
 }
 
-/** For highest ids that compaction would free, because another registry has deleted their versions without a record of them. */
+/**
+ * Records the highest IDs whose versions another registry has deleted. Compaction would otherwise free them for reuse.
+ */
 export function unrecordedIdsRecords({ schemas, recordedIds }: RegistryState): readonly NewRecord[] {
   const isRecorded = (context: string): boolean =>
     [null, context].some((owner) => Number(recordedIds.get(owner)?.[context]) >= schemas.highestId(context))
@@ -57,14 +68,17 @@ export function unrecordedIdsRecords({ schemas, recordedIds }: RegistryState): r
   )
 }
 
-/** An id that several schemas share resolves to the one that was written last. These records follow those of a deletion, so that it stays the same one. */
+/**
+ * Returns records that keep a shared ID resolving to the same schema after a deletion. Such an ID resolves to the
+ * schema written last, so that schema is written again.
+ */
 export function meaningRecords(schemas: SchemaIndex, deleted: readonly Version[]): readonly NewRecord[] {
   const shared = deleted.filter(({ schema }) => schemas.sharesId(schema))
   const meant = new Set(shared.flatMap(({ schema }) => schemas.findById(schema.context, schema.id) ?? []))
   return [...meant].flatMap((schema) => {
     const kept = schemas.usesOf(schema).find((use) => !deleted.includes(use))
     if (kept === undefined) return []
-    // A key in bytes, because logs of changes leave such records out.
+    // Pass the key as bytes, which keeps this rewrite out of the change log.
     const key = encodeKey({ keytype: 'SCHEMA', subject: kept.subject, version: kept.version, magic: 1 })
     return [{ key, value: schemaRecord(kept).value }]
   })

@@ -24,7 +24,7 @@ import type { Work } from './work.ts'
 export interface Registration {
   readonly subject: string
   readonly draft: Draft
-  /** Only in IMPORT mode; null lets the registry choose. */
+  /** The ID that the client chose, which is allowed only in IMPORT mode. Null lets the registry choose. */
   readonly id: number | null
   readonly version: number | null
   readonly normalize: boolean
@@ -49,7 +49,8 @@ export function* register(deps: RegistrationDeps, request: Registration): Work<D
   const normalize = id === null && (request.normalize || config.normalize === true)
   const asked = live.filter((version) => matchesRequest(version, request))
   const found = yield* knownVersion(asked, contract, { draft, schemas: deps.schemas, normalize })
-  // Before all checks: producers register at each start, whatever has happened to the subject or its mode since.
+  // Return a known schema before any other check. Producers register at every start, and must succeed even if the
+  // subject or its mode has changed.
   if (found !== null) return { records: [], answer: found }
   checkSubject(subject)
   checkMode(state, request)
@@ -73,7 +74,10 @@ function checkMode(state: RegistryState, { subject, id }: Registration): void {
   throw restErrors.notPermitted(`${describeScope(subject)} ${cause}.`)
 }
 
-/** What the client omits is inherited from the previous version; the settings add to it. */
+/**
+ * Computes a new version's metadata and rules. Omitted parts come from the previous version, and configured defaults
+ * and overrides are merged in.
+ */
 function resolveContract(given: Contract, config: FullConfig, previous: Version | undefined): Contract {
   const { defaultMetadata = null, overrideMetadata = null, defaultRuleSet = null, overrideRuleSet = null } = config
   const metadata = given.metadata ?? withVersion(previous?.schema.metadata ?? null, null)
@@ -84,7 +88,7 @@ function resolveContract(given: Contract, config: FullConfig, previous: Version 
   }
 }
 
-/** Why the schema can't become the next version of the subject; empty if it can. */
+/** Returns the reasons why the schema cannot be the subject's next version, or an empty list if it can. */
 export function* problemsOfNext(
   { state, schemas, limits }: RegistrationDeps,
   subject: string,
@@ -134,7 +138,10 @@ function decideVersion(deps: RegistrationDeps, request: Registration, given: Sch
   return { records: [...contextRecords(deps.state, context), record, ...ids, ...assigned.records], answer }
 }
 
-/** In a context the same content has the same id, and an id has the same content until all its versions are deleted permanently. */
+/**
+ * Chooses a schema's ID. Within a context, equal content has the same ID, and an ID keeps its content until all its
+ * versions are permanently deleted.
+ */
 function assignId(
   { schemas, restoreGaps }: RegistryState,
   context: string,
@@ -165,7 +172,8 @@ function checkReplaceable(schemas: SchemaIndex, { subject, version, schema }: Ne
 
 function versionFor(schemas: SchemaIndex, { subject, id, version }: Registration): number {
   let next = schemas.latestNumber(subject) + 1
-  // Soft deleted schemas can refer to versions that were deleted permanently. Another schema must not take their place.
+  // Skip version numbers that soft-deleted schemas still reference, or those references would resolve to the new
+  // schema.
   while (schemas.referrersOf(subject, next).length > 0) next++
   if (id === null && version !== null && version !== next)
     throw restErrors.invalidSchema(`The next version of the subject is ${next}, not ${version}.`)

@@ -5,9 +5,9 @@ import { HIGHEST_ID, type SchemaContent, type StoredSchema, storedSchema, type V
 
 /** The schemas of a context. Each context has its own id sequence. */
 interface ContextSchemas {
-  /** An import can assign an id to another schema when only deleted versions have the old one. */
+  /** The schemas by ID. An ID can have several, because an import can reuse an ID that only deleted versions have. */
   readonly byId: MultiMap<number, StoredSchema>
-  /** With the lowest id, if several have the same content. */
+  /** The schemas by content. If several have the same content, this holds the one with the lowest ID. */
   readonly byIdentity: Map<string, StoredSchema>
   highestId: number
 }
@@ -16,9 +16,9 @@ const NONE: readonly never[] = []
 
 /** All versions of all subjects, found by subject, id, guid, content and reference. */
 export class SchemaIndex {
-  /** Sorted by version. */
+  /** The versions of each subject, in ascending order. */
   private readonly subjects = new Map<string, Version[]>()
-  /** Versions whose records can't be used. */
+  /** The version numbers whose records are unusable, by subject. */
   private readonly broken = new Map<string, Set<number>>()
   private readonly contexts = new Map<string, ContextSchemas>()
   /** The highest ids of deleted contexts, whose names may be reused. */
@@ -27,16 +27,22 @@ export class SchemaIndex {
   private readonly cleared = new Map<string, Set<number>>()
   private readonly byGuid = new MultiMap<string, StoredSchema>()
   private readonly uses = new MultiMap<StoredSchema, Version>()
-  /** Thousands of topics may have the same schema for their keys, and clients ask for it all the time. */
+  /** Caches `usesOf`. Thousands of topics may share a key schema, which clients request constantly. */
   private readonly sortedUses = new Map<StoredSchema, readonly Version[]>()
   private readonly referrers = new MultiMap<string, Version>()
-  /** Versions that were deleted permanently while soft deleted ones refer to them. They are in no list and have no id; only references find them. */
+  /**
+   * Permanently deleted versions that soft-deleted versions still reference. They are reachable only through
+   * references, not through listings or IDs.
+   */
   private readonly retained = new Map<string, Version>()
   private sorted: readonly string[] | null = null
-  /** The total size of all schemas, because they are kept in memory. */
+  /** The total size of all schemas, tracked to limit memory use. */
   characters = 0
   count = 0
-  /** Incremented when a reference resolves to a different schema. Cached results about schemas with references are stale then. */
+  /**
+   * Incremented whenever the target of a reference changes, which invalidates cached results for schemas with
+   * references.
+   */
   referenceGeneration = 0
 
   clear(): void {
@@ -49,12 +55,12 @@ export class SchemaIndex {
     this.referenceGeneration++
   }
 
-  /** In alphabetical order. */
+  /** All subject names, in alphabetical order. */
   get names(): readonly string[] {
     return (this.sorted ??= [...this.subjects.keys()].sort())
   }
 
-  /** Sorted, with those that were soft deleted. */
+  /** Returns a subject's versions in ascending order, including soft-deleted versions. */
   versionsOf(subject: string): readonly Version[] {
     return this.subjects.get(subject) ?? NONE
   }
@@ -63,7 +69,7 @@ export class SchemaIndex {
     return this.versionsOf(subject).filter(({ deleted }) => !deleted)
   }
 
-  /** Those whose records can't be used. */
+  /** Returns the subject's version numbers whose records are unusable. */
   brokenVersions(subject: string): readonly number[] {
     return [...(this.broken.get(subject) ?? NONE)]
   }
@@ -72,7 +78,7 @@ export class SchemaIndex {
     return [...(this.cleared.get(subject) ?? NONE)]
   }
 
-  /** The number of the latest version, usable or not; 0 without one. */
+  /** Returns the subject's highest version number, including broken versions, or 0 if it has none. */
   latestNumber(subject: string): number {
     return Math.max(this.versionsOf(subject).at(-1)?.version ?? 0, ...this.brokenVersions(subject))
   }
@@ -85,7 +91,7 @@ export class SchemaIndex {
     return this.versionsOf(subject).find((known) => known.version === version) ?? null
   }
 
-  /** What a reference to this version resolves to. */
+  /** Resolves a reference, which may point to a retained version. */
   referenced(subject: string, version: number): Version | null {
     return this.version(subject, version) ?? this.retained.get(`${version} ${subject}`) ?? null
   }
@@ -94,22 +100,26 @@ export class SchemaIndex {
     return [...this.retained.values()]
   }
 
-  /** Old topics can have several schemas with one id. Then that of the subject applies, if it has one. */
+  /**
+   * Finds a schema by ID. In an old topic several schemas can share an ID, in which case the schema of `subject` is
+   * preferred.
+   */
   findById(context: string, id: number, subject: string | null = null): StoredSchema | null {
     const all = this.contexts.get(context)?.byId.get(id) ?? NONE
     const own = all.length < 2 ? all : all.filter((one) => this.usesOf(one).some((use) => use.subject === subject))
     const schemas = own.length > 0 ? own : all
-    // The one that was written last. Compaction must not change this, so it follows from the records that are left.
+    // Pick the schema that was written last. Use only the offsets of current records, so that compaction cannot change
+    // the choice.
     const latest = (schema: StoredSchema): number => Math.max(...this.usesOf(schema).map(({ offset }) => offset))
     return schemas.length < 2 ? (schemas[0] ?? null) : schemas.reduce((a, b) => (latest(a) > latest(b) ? a : b))
   }
 
-  /** Whether several schemas have the id of this one. */
+  /** Whether another schema has the same ID. */
   sharesId({ context, id }: StoredSchema): boolean {
     return (this.contexts.get(context)?.byId.get(id).length ?? 0) > 1
   }
 
-  /** The schema with this content, unless its id now resolves to another one. */
+  /** Finds the schema with this content, unless its ID now resolves to a different schema. */
   findByIdentity(context: string, identity: string): StoredSchema | null {
     const same = this.contexts.get(context)?.byIdentity.get(identity) ?? null
     return same !== null && this.findById(context, same.id) === same ? same : null
@@ -138,12 +148,12 @@ export class SchemaIndex {
     return Math.max(this.contexts.get(context)?.highestId ?? 0, this.formerIds.get(context) ?? 0)
   }
 
-  /** By context. */
+  /** The highest assigned ID of each context. */
   get highestIds(): Readonly<Record<string, number>> {
     return Object.fromEntries([...this.contexts].map(([name, { highestId }]) => [name, highestId]))
   }
 
-  /** The contexts, also deleted ones, whose highest id no version has. */
+  /** The contexts, including deleted contexts, whose highest ID is no longer used by any version. */
   get contextsAboveTheirIds(): readonly string[] {
     const all = new Set([...this.contexts.keys(), ...this.formerIds.keys()])
     return [...all].filter((name) => this.findById(name, this.highestId(name)) === null)
@@ -154,19 +164,19 @@ export class SchemaIndex {
     return [...this.contexts].filter(([, { byId }]) => byId.size > 0).map(([name]) => name)
   }
 
-  /** Ids that were assigned before must not be reused, because records in topics still have them. */
+  /** Marks an ID as assigned. IDs are never reused, because records in topics may still carry them. */
   raiseHighestId(context: string, id: number): void {
     const schemas = this.context(context)
-    // No client can use a larger one, after which none would be left.
+    // Ignore an ID that is too large for clients. Counting it would leave no IDs to assign.
     if (id <= HIGHEST_ID) schemas.highestId = Math.max(schemas.highestId, id)
   }
 
-  /** Only for ids that no record has. */
+  /** Rolls back the highest ID. Safe only if the IDs above it were never written. */
   restoreHighestId(context: string, id: number): void {
     this.context(context).highestId = id
   }
 
-  /** Removes a context that has no schemas, except for its highest id. */
+  /** Removes an empty context, but remembers its highest ID. */
   forgetContext(context: string): void {
     if (this.contexts.get(context)?.byId.size !== 0) return
     this.formerIds.set(context, this.highestId(context))
@@ -213,7 +223,7 @@ export class SchemaIndex {
     const before = versions[at]?.version === version.version ? versions[at] : null
     versions.splice(at, before === null ? 0 : 1, version)
     if (before?.schema !== version.schema) this.meansAnother(version)
-    // Last, because the new version may use the same schema.
+    // Unlink the old version last, because the new version may use the same schema.
     if (before !== null) this.unlink(before)
   }
 
@@ -287,7 +297,7 @@ export class SchemaIndex {
     this.characters -= schema.schema.length
     if (byIdentity.get(schema.identity) !== schema) return
     byIdentity.delete(schema.identity)
-    // Another id may have the same content, after an import.
+    // After an import, the same content may exist under another ID.
     const others = this.findByGuid(schema.guid).filter(
       ({ context, identity }) => context === schema.context && identity === schema.identity,
     )

@@ -5,7 +5,7 @@ import { checkSettingsSubject, GLOBAL_CONTEXT, parseSubject, subjectOfReference,
 import { restErrors } from './rest-error.ts'
 import type { RegistryState } from './state.ts'
 
-/** Settings that are complete, because there is a default. */
+/** A config with the default compatibility level filled in. */
 export type FullConfig = Config & { readonly compatibilityLevel: Level }
 
 /** The scopes of the settings for a subject: itself, its context, and all contexts. */
@@ -17,7 +17,7 @@ function scopesOf(subject: string): readonly string[] {
 export function configFor({ configs }: RegistryState, subject: string): FullConfig {
   const all = scopesOf(subject).map((scope) => configs.get(scope) ?? {})
   const merged = Object.assign({ compatibilityLevel: 'BACKWARD' }, ...all.toReversed()) as FullConfig
-  // The alias of a context would send all its subjects to one.
+  // Do not inherit an alias from a context, which would redirect all its subjects to a single subject.
   const { alias: _, ...config } = merged
   const alias = configs.get(subject)?.alias
   return { ...config, ...(alias !== undefined && { alias }) }
@@ -67,7 +67,7 @@ function settingRecord(keytype: Setting, subject: string, value: object): NewRec
   return { key: settingKey(keytype, subject), value: { ...(subject !== '' && { subject }), ...value } }
 }
 
-/** Deletes settings, including those whose key was written with different bytes. */
+/** Returns the tombstones for a setting, one for each encoding of its key in the topic. */
 export function settingDeletion(state: RegistryState, keytype: Setting, subject: string): readonly NewRecord[] {
   return state.keysOf(settingKey(keytype, subject)).map((key) => ({ key, value: null }))
 }
@@ -99,7 +99,7 @@ export function deleteConfig(state: RegistryState, subject: string): Decision<Fu
 }
 
 export interface ModeChange extends SettingChange {
-  /** Also allows IMPORT where schemas exist, whose ids and versions an import can replace. */
+  /** Allows IMPORT mode even if schemas exist. An import can replace their IDs and versions. */
   readonly force: boolean
 }
 
@@ -121,7 +121,7 @@ export function changeMode(
 
 export interface ModeDeletion {
   readonly subject: string
-  /** With the modes of all subjects of the context. */
+  /** Whether to also delete the modes of all subjects in the context. */
   readonly recursive: boolean
 }
 

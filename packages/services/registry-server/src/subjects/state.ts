@@ -6,17 +6,20 @@ import { parseSubject, plainSubject } from './names.ts'
 import { SchemaIndex } from './schema-index.ts'
 import { validateReferences, type SchemaContent, type Version } from './stored-schema.ts'
 
-/** More IDs than a context issues between a restore point and the loss of its cluster. */
+/** The IDs skipped after a restore: more than a context could have issued since the restore point. */
 const IDS_PER_RESTORE = 1_000_000
 
-/** Other registries ignore `NOOP` records. A key of its own keeps compaction from replacing this one with others. */
+/**
+ * The key of the restore gaps record. Other registries ignore `NOOP` records, and `restores` makes the key unique for
+ * compaction.
+ */
 const RESTORE_GAPS_KEY = { keytype: 'NOOP', restores: true, magic: 0 } as const
 
-/** A record that could not be used. */
+/** A record of `_schemas` that could not be applied. */
 export interface BrokenRecord {
   readonly offset: number
   readonly reason: string
-  /** The id of the schema in it, if it has one. */
+  /** The schema ID in the record, if there is one. */
   readonly id?: number
   readonly subject?: string
 }
@@ -27,15 +30,15 @@ const MAX_BROKEN = 1000
 export class RegistryState {
   readonly schemas = new SchemaIndex()
   readonly restoreGaps = new RestoreGaps()
-  /** By subject or context. The empty name stands for the default context. */
+  /** The configs by subject or context. The empty name is the default context. */
   readonly configs = new Map<string, Config>()
   readonly modes = new Map<string, Mode>()
   readonly namedContexts = new Set<string>()
-  /** So that the operator finds them; the others are still served. */
+  /** The records that could not be applied, listed for the operator. All other schemas are still served. */
   readonly broken: BrokenRecord[] = []
-  /** How often the topic was replaced, and the state was reset. */
+  /** The number of times that the state was reset because the topic was replaced. */
   restarts = 0
-  /** The highest ids that `NOOP` records have, by the context in their key. */
+  /** The highest IDs stored in `NOOP` records, by the context in the record's key. */
   readonly recordedIds = new Map<string | null, Readonly<Record<string, unknown>>>()
   private readonly otherKeys = new Map<string, readonly Uint8Array[]>()
   private readonly report: (record: BrokenRecord) => void
@@ -56,7 +59,7 @@ export class RegistryState {
     }
   }
 
-  /** Resets the state, because the topic was replaced. Its records follow. */
+  /** Resets the state after the topic was replaced. The new topic's records are applied next. */
   readonly restart = (): void => {
     this.restarts++
     this.schemas.clear()
@@ -65,7 +68,7 @@ export class RegistryState {
     this.broken.length = 0
   }
 
-  /** See `Preview`. Most changes add one version, so only these are rolled back. */
+  /** Implements `Preview` for the most common change, adding one version. Returns null for other changes. */
   readonly preview = (records: readonly NewRecord[], offset: number): (() => void) | null => {
     const [{ key, value } = { key: null, value: null }] = records
     if (records.length !== 1 || key === null || key instanceof Uint8Array || key.keytype !== 'SCHEMA') return null
@@ -73,7 +76,7 @@ export class RegistryState {
     const { version } = key
     const subject = plainSubject(key.subject)
     if (value === null || version <= schemas.latestNumber(subject)) return null
-    // What it replaced could not be restored.
+    // Do not preview the replacement of a version, because that cannot be rolled back.
     if (schemas.referenced(subject, version) !== null || schemas.clearedVersions(subject).includes(version)) return null
     const { context } = parseSubject(subject)
     const highestId = schemas.highestId(context)
@@ -89,7 +92,7 @@ export class RegistryState {
     this.addBroken({ offset, reason })
   }
 
-  /** So that the next version does not replace the record, which somebody may want to repair. */
+  /** Reserves the version number of a broken record, so that it is not overwritten before an operator can repair it. */
   private keepVersion(key: SchemaKey): void {
     if (key.keytype === 'SCHEMA') this.schemas.keepBroken(plainSubject(key.subject), key.version)
   }
@@ -101,8 +104,8 @@ export class RegistryState {
   }
 
   /**
-   * The bytes of all records that have this key. Old releases wrote the members in another order, and compaction keeps such a record for ever unless a tombstone
-   * has the same bytes.
+   * Returns every encoding of this key in the topic. Old releases ordered the members differently, and a tombstone
+   * removes only records with identical key bytes.
    */
   keysOf(key: SchemaKey): readonly (SchemaKey | Uint8Array)[] {
     return [key, ...(this.otherKeys.get(JSON.stringify(key)) ?? [])]
@@ -164,7 +167,7 @@ export class RegistryState {
     if (!Number.isSafeInteger(id)) throw new Error(`version ${version} of subject '${subject}' has no id`)
     if (retained === true)
       return this.schemas.retain({ subject, version, offset, deleted: true }, id as number, parseContent(value))
-    // Even if the rest can't be used, so that no other schema gets this id.
+    // Reserve the ID first, so that it is not reused even if the rest of the record is invalid.
     this.schemas.raiseHighestId(parseSubject(subject).context, id as number)
     const entry = { subject, version, offset, deleted: deleted === true, ...(meant === true && { isMeant: true }) }
     this.schemas.put(entry, id as number, parseContent(value))
@@ -199,8 +202,10 @@ function parseContent(value: Record<string, unknown>): SchemaContent {
 }
 
 /**
- * A restore loses the schemas after its point, but clients have cached their IDs. So the next ID of each context skips a gap for each restore. The gap is
- * relative to the highest ID, which an import may have put anywhere, and a second restore of the same point skips two gaps.
+ * Skips a range of IDs in each context after a restore, because clients may have cached the IDs of schemas that the
+ * restore lost.
+ *
+ * The gap starts at the highest ID, wherever an import has put it. Restoring the same point twice skips two gaps.
  */
 class RestoreGaps {
   private restores = 0
@@ -221,12 +226,12 @@ class RestoreGaps {
     this.skipped.clear()
   }
 
-  /** How many IDs the next new one skips, and the records that must be written together with it. */
+  /** Returns how many IDs the next schema must skip, and the records to write with that schema. */
   next(context: string): { readonly gap: number; readonly records: readonly NewRecord[] } {
     const pending = this.restores - (this.skipped.get(context) ?? 0)
     if (pending === 0) return { gap: 0, records: [] }
     const value = { ...Object.fromEntries(this.skipped), [context]: this.restores }
-    // A topic that was copied from another cluster can have a higher count in its records.
+    // `pending` can be negative if the topic was copied from a cluster with more restores.
     return { gap: Math.abs(pending) * IDS_PER_RESTORE, records: [{ key: RESTORE_GAPS_KEY, value }] }
   }
 }

@@ -3,14 +3,14 @@ import type { SchemaType } from '../languages/language.ts'
 import { type Contract, type Metadata, partsOfContract, type RuleSet } from './contract.ts'
 import { restErrors } from './rest-error.ts'
 
-/** The maximum per schema, including transitive references. */
+/** The maximum number of references per schema, including transitive references. */
 export const MAX_REFERENCES = 1000
 
-/** Clients write the id into each record with four bytes. */
+/** The wire format has four bytes for the schema ID. */
 export const HIGHEST_ID = 2 ** 31 - 1
 
 export interface Reference {
-  /** What the schema calls it: a type, a file or a URL. */
+  /** The name that the referring schema uses: a type name, file name or URL. */
   readonly name: string
   readonly subject: string
   readonly version: number
@@ -28,7 +28,7 @@ export interface SchemaContent extends Contract {
 export interface StoredSchema extends SchemaContent {
   readonly id: number
   readonly context: string
-  /** The same in all registries, because it is derived from the content. */
+  /** An identifier derived from the content, and therefore the same in all registries. */
   readonly guid: string
   readonly identity: string
 }
@@ -39,12 +39,15 @@ export interface NewVersion {
   readonly version: number
   readonly schema: StoredSchema
   readonly deleted: boolean
-  /** Whether all references to it resolve to this one, although its record was rewritten after theirs. */
+  /**
+   * Marks this version as the target of all existing references to it, even though its record was rewritten after
+   * theirs.
+   */
   readonly isMeant?: boolean
 }
 
 export interface Version extends NewVersion {
-  /** The offset of its record. */
+  /** The offset of the version's record in `_schemas`. */
   readonly offset: number
 }
 
@@ -65,7 +68,10 @@ export function validateReferences(value: unknown): readonly Reference[] {
   })
 }
 
-/** Schemas with the same identity are the same. Unlike the guid it can't be forged, and it distinguishes the languages. */
+/**
+ * Computes the key by which schemas are deduplicated. Unlike the GUID, it cannot be forged, and it includes the schema
+ * type.
+ */
 export function computeIdentity(content: SchemaContent): string {
   const { schemaType, schema } = content
   const references = content.references.map(({ name, subject, version }) => [name, subject, version])
@@ -73,7 +79,7 @@ export function computeIdentity(content: SchemaContent): string {
   return hash('sha256', JSON.stringify(parts), 'base64')
 }
 
-/** As Confluent's clients compute it. */
+/** Computes a schema's GUID as Confluent's clients do. */
 function computeGuid(content: SchemaContent): string {
   const references = content.references.flatMap(({ name, subject, version }) => {
     const number = Buffer.alloc(4)

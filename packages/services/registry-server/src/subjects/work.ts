@@ -1,5 +1,5 @@
 /**
- * A potentially long computation, such as the comparison with many versions. It yields before each costly step, so that others run in between. Its results are
- * cached: when it runs again, it yields only for new work.
+ * A potentially long computation, such as a comparison with many versions. It yields before each costly step, so that
+ * other requests can run. Results are cached, so a rerun yields only for new work.
  */
 export type Work<T> = Generator<void, T>

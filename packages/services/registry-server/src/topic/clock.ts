@@ -1,13 +1,12 @@
 import { MAX_TIMER_MS, type BackoffOptions, jitteredBackoff } from '@millrace/base'
 
-/** Timers and randomness. The log has no others, so that a simulator can run it on virtual time. */
+/** The log's only source of timers and randomness, so that the simulator can run it in virtual time. */
 export interface Clock {
   after(ms: number, run: () => void): { cancel(): void }
-  /** At least 0 and below 1. */
+  /** Returns a random number in [0, 1). */
   random(): number
 }
 
-/** The clock of this process. */
 export const PROCESS_CLOCK: Clock = {
   after: (ms, run) => {
     const timer = setTimeout(run, Math.min(ms, MAX_TIMER_MS))
@@ -30,7 +29,7 @@ export function pause(clock: Clock, ms: number, signal: AbortSignal): Promise<vo
   })
 }
 
-/** The backoff after this many consecutive failures. */
+/** Waits for a backoff that grows with the number of consecutive failures. */
 export function backOff(clock: Clock, options: BackoffOptions, failures: number, signal: AbortSignal): Promise<void> {
   return pause(
     clock,
@@ -39,7 +38,7 @@ export function backOff(clock: Clock, options: BackoffOptions, failures: number,
   )
 }
 
-/** Follows the promise, but rejects with the reason of the signal as soon as that is aborted. */
+/** Settles like `promise`, but rejects with the signal's reason as soon as the signal is aborted. */
 export async function unlessAborted<T>(promise: Promise<T>, signal: AbortSignal): Promise<T> {
   const { promise: aborted, reject } = Promise.withResolvers<never>()
   const stop = (): void => reject(signal.reason as Error)

@@ -10,7 +10,7 @@ export interface Decided {
   readonly outcome: Outcome
 }
 
-/** Calls `decide`. Its error is an outcome, too: nothing is written then. */
+/** Calls `decide`. If it throws, the error becomes the outcome and nothing is written. */
 export function runDecision(decide: Decide): Decided {
   try {
     const { records, answer } = decide()
@@ -24,8 +24,8 @@ export function runDecision(decide: Decide): Decided {
 }
 
 /**
- * Decides each as if the records of the previous ones were written, the first at this offset. Stops early after records that the state can't preview.
- * Uncommitted changes are never visible, because the state is rolled back before this function returns.
+ * Runs the decisions in order, each on a preview of the earlier decisions' records, starting at `offset`. Stops after
+ * records that cannot be previewed. Rolls the state back before returning, so uncommitted changes are never visible.
  */
 export function runDecisions(
   decides: readonly Decide[],

@@ -7,9 +7,9 @@ import {
 } from './registry-log.ts'
 import { decodeKey, tryDecodeKey } from './schema-key.ts'
 
-/** The records of a `_schemas` topic in memory, as bytes. Several registries may share them, one after the other or at the same time. */
+/** An in-memory `_schemas` topic, which several registries can share. */
 export class MemoryTopic {
-  /** Null where the cleaner removed a record. */
+  /** The records by offset, with null where compaction removed a record. */
   private readonly records: ({ readonly key: Uint8Array; readonly value: string | null } | null)[] = []
   private readonly readers = new Set<() => void>()
 
@@ -44,7 +44,7 @@ export class MemoryTopic {
   }
 }
 
-/** The record, or why it can't be read. */
+/** Parses a record, or returns an error message. */
 function parseRecord(offset: number, keyBytes: Uint8Array, value: string | null): LoggedRecord | string {
   try {
     return { offset, keyBytes, key: decodeKey(keyBytes), value: value === null ? null : JSON.parse(value) }

@@ -11,7 +11,7 @@ export interface LoggedRecord {
 }
 
 export interface NewRecord {
-  /** Bytes if the record must replace one whose key was written in another way. */
+  /** The key, or its exact bytes to replace a record whose key was encoded differently. */
   readonly key: SchemaKey | Uint8Array
   /** Serialized as JSON; null writes a tombstone. */
   readonly value: unknown
@@ -31,31 +31,37 @@ export interface Decision<T> {
 }
 
 export interface RegistryLog {
-  /** Resolves when everything that was written before this call was applied. */
+  /** Resolves once all records written before this call have been applied. */
   current(): Promise<void>
   /**
-   * Calls `decide` when everything that was written before is applied and no other instance can write. Writes what it returns atomically, and resolves
-   * with `answer` when this instance's reader has applied it. `decide` may be called again, when another instance has fenced this one, and may see changes that
-   * are only written together with its own. If it throws, nothing is written, and `write` rejects with its error.
+   * Calls `decide` once the state is up to date and no other instance can write. Writes the returned records
+   * atomically, and resolves with `answer` once they are applied locally. If `decide` throws, writes nothing and
+   * rejects with that error.
+   *
+   * `decide` is called again if another instance fences this instance. It may see uncommitted changes that share its
+   * transaction.
    */
   write<T>(decide: () => Decision<T>): Promise<T>
   close(): Promise<void>
 }
 
-/** The key is null if it can't be read either. */
+/** Receives each unreadable record. `key` is null if the key is unreadable too. */
 export type BrokenListener = (offset: number, reason: string, key: SchemaKey | null) => void
 
 /**
- * Changes the state as if these records were applied, the first at this offset, for decisions that are written together. The function that it returns
- * rolls that back. Null, without any change, if it can't be rolled back.
+ * Temporarily applies records, starting at `offset`, so that later decisions in the same transaction see them. Returns
+ * a function that undoes this. If it could not be undone, changes nothing and returns null.
  */
 export type Preview = (records: readonly NewRecord[], offset: number) => (() => void) | null
 
 /**
- * `apply` gets every record in order, also those of other instances; `broken` those that can't be read. `restarted` is called if the topic was recreated or
- * has lost applied records, and if tombstones may have been missed: the state is reset, and all records that exist now are
- * replayed. Without this function all calls fail from then on. Without `preview` each change is written on its own. `opened` gets the topic's
- * `restoreCount` before its records.
+ * Opens a registry's log with these callbacks:
+ * - `apply` receives every record in order, including those of other instances.
+ * - `broken` receives the unreadable records.
+ * - `restarted` resets the state before a full replay. It is called if the topic was recreated or lost applied records,
+ *   or if tombstones may have been missed. If it is omitted, all later calls fail instead.
+ * - `preview` lets changes share a transaction. If it is omitted, each is written separately.
+ * - `opened` receives the topic's `restoreCount` before any record.
  */
 export type OpenRegistryLog = (
   apply: (record: LoggedRecord) => void,

@@ -9,12 +9,15 @@ type SubjectKeyType = 'CONFIG' | 'MODE' | 'DELETE_SUBJECT' | 'CLEAR_SUBJECT'
 
 const OF_SUBJECT: readonly string[] = ['CONFIG', 'MODE', 'DELETE_SUBJECT', 'CLEAR_SUBJECT'] satisfies SubjectKeyType[]
 
-/** Compaction compares these bytes, so a key is always written in the same way. */
+/** Encodes a key deterministically, because compaction compares keys as bytes. */
 export function encodeKey(key: SchemaKey): Uint8Array {
   return new TextEncoder().encode(JSON.stringify(key))
 }
 
-/** Accepts the members in any order, as old releases wrote them. Throws an `Error` that says what is wrong. */
+/**
+ * Decodes a key, or throws if it is invalid. Accepts members in any order, because old releases ordered them
+ * differently.
+ */
 export function decodeKey(bytes: Uint8Array): SchemaKey {
   const { keytype, subject = null, version, tenant = 'default', context, restores } = parseObject(bytes)
   if (keytype === 'NOOP' && restores === true) return { keytype, restores, magic: 0 }
@@ -34,7 +37,7 @@ export function decodeKey(bytes: Uint8Array): SchemaKey {
   return { keytype: keytype as SubjectKeyType, subject, magic: 0 }
 }
 
-/** Null for an invalid key. */
+/** Like `decodeKey`, but returns null for an invalid key. */
 export function tryDecodeKey(bytes: Uint8Array): SchemaKey | null {
   try {
     return decodeKey(bytes)

@@ -16,7 +16,9 @@ export interface OpenedTopic {
 
 const DEFAULT_DELETE_RETENTION_MS = 86_400_000
 
-/** The topic with the schemas. It is created if it is missing, and validated, because other settings would lose records or their order. */
+/**
+ * Creates the schemas topic if it is missing, and validates its settings. Wrong settings would lose or reorder records.
+ */
 export class SchemasTopic {
   readonly name: string
   private readonly admin: Admin
@@ -28,12 +30,12 @@ export class SchemasTopic {
     this.transactionalId = transactionalId
   }
 
-  /** Changes when the topic is recreated, or its cluster is restored to an earlier point. */
+  /** Returns an ID that changes when the topic is recreated, or its cluster is restored to an earlier point. */
   async id(limits: CallOptions): Promise<string> {
     return logId(await this.describe(limits))
   }
 
-  /** Rejects with `MillraceError` CONFIG_INVALID if it can't be used. */
+  /** Describes and validates the topic. Rejects with `MillraceError` CONFIG_INVALID if it is unusable. */
   async open(limits: CallOptions): Promise<OpenedTopic> {
     const topic = await this.describe(limits)
     const { partitions } = topic
@@ -52,7 +54,7 @@ export class SchemasTopic {
     const topic = { name: this.name, partitions: 1, configs: { 'cleanup.policy': 'compact' } }
     await this.admin
       .createTopic(replicationFactor === null ? topic : { ...topic, replicationFactor }, limits)
-      // Another instance has just created it.
+      // Another instance may have just created the topic.
       .catch(nullFor(new Set([ErrorCode.TOPIC_ALREADY_EXISTS])))
   }
 
@@ -67,7 +69,9 @@ export class SchemasTopic {
     return { topicId, offset }
   }
 
-  /** A broker that has just started may not know the topic yet, so its absence is not final. */
+  /**
+   * Describes the topic. Its absence counts as temporary, because a broker that has just started may not know it yet.
+   */
   private async describe(limits: CallOptions): Promise<TopicMetadata> {
     const found = await this.admin.describeTopic(this.name, limits).catch(nullFor(UNKNOWN))
     if (found !== null) return found
@@ -75,21 +79,22 @@ export class SchemasTopic {
   }
 
   /**
-   * The replication factor of the transaction state topic, without which nothing can be written here: the cluster derives it from its settings and
-   * brokers, and waits for brokers that are still starting. Null, which means the cluster default, if this user is not authorized to see it.
+   * Returns the replication factor for the topic: the same as `__transaction_state`, on which every write depends. The
+   * cluster sizes that topic from its settings, and waits for brokers that are still starting. Returns null (the
+   * cluster default) if access is denied.
    */
   private async replicas(limits: CallOptions): Promise<number | null> {
-    // Looking up the transaction coordinator creates that topic.
+    // Looking up the transaction coordinator creates `__transaction_state`.
     await this.admin.transactions.describe([this.transactionalId], limits).catch(() => undefined)
     const state = await this.admin.describeTopic('__transaction_state', limits).catch(nullFor(UNSEEN))
     const replicas = state?.partitions[0]?.replicas.length
     if (replicas === undefined) return null
-    // Some of the brokers may have been removed since.
+    // Cap the factor, because brokers may have been removed since that topic was created.
     const { brokers } = await this.admin.describeCluster({ ...limits, includeFenced: true })
     return Math.min(replicas, brokers.length)
   }
 
-  /** The defaults if this user is not authorized to see them. */
+  /** Reads the topic's cleanup settings, or returns the defaults if access is denied. */
   private async settings(limits: CallOptions): Promise<{ policy: string; deleteRetentionMs: number }> {
     const configs = await this.admin.topicConfigs(this.name, limits).catch(nullFor(UNSEEN))
     const valueOf = (wanted: string): string | null => configs?.find(({ name }) => name === wanted)?.value ?? null

@@ -3,27 +3,32 @@ import type { Clock } from './clock.ts'
 
 const SHORTEST_MS = 1_000
 
-/** Detects whether a reader was last caught up so long ago that compaction may have removed tombstones which it has not read. */
+/**
+ * Detects when a reader has been behind for so long that compaction may have removed tombstones that it has not read.
+ */
 export class StalenessTimer {
   isStale = false
   /** `delete.retention.ms` of the topic. */
   retentionMs = Infinity
   private readonly clock: Clock
   private timer: ReturnType<Clock['after']> | null = null
-  /** Doubles with each read from the start, so that one of them completes however short the retention is. */
+  /**
+   * The minimum time before the reader is stale. It doubles with each replay, so that a replay eventually completes
+   * however short the retention is.
+   */
   private shortestMs = SHORTEST_MS
 
   constructor(clock: Clock) {
     this.clock = clock
   }
 
-  /** The reader is at the end of the log. */
+  /** Called when the reader reaches the end of the log. */
   caughtUp(): void {
     this.shortestMs = SHORTEST_MS
     this.begin()
   }
 
-  /** The reader begins at the start of the log. */
+  /** Called when the reader starts from the beginning of the log. */
   rewound(): void {
     this.begin()
     this.shortestMs *= 2

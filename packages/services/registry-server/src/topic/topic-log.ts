@@ -7,18 +7,18 @@ import { type ReaderListener, TopicReader } from './topic-reader.ts'
 import { TopicWriter } from './topic-writer.ts'
 
 export interface TopicLogOptions {
-  /** It stays open when the log is closed. */
+  /** The client to use. Closing the log does not close it. */
   readonly client: Client
-  /** Default `_schemas`. */
+  /** The topic that stores the schemas. Default `_schemas`. */
   readonly topic?: string
   /** Instances with the same topic must have the same group. Default `schema-registry`, as in Confluent's registry. */
   readonly group?: string
-  /** After this time without a new record `current` and `write` fail. Default 10 s. */
+  /** How long `current` and `write` wait without a new record before they fail. Default 10 s. */
   readonly timeoutMs?: number
-  /** After this time opening the log no longer waits for the cluster. Default: `timeoutMs`. */
+  /** How long opening the log waits for the cluster. Default: `timeoutMs`. */
   readonly openTimeoutMs?: number
   readonly log?: Logger
-  /** Default: that of this process. */
+  /** The source of timers. Default: the process clock. */
   readonly clock?: Clock
 }
 
@@ -26,7 +26,7 @@ const DEFAULT_TOPIC = '_schemas'
 /** The factor by which the timeout of a write grows under contention. Registry clients wait for up to a minute. */
 const MAX_WAITS = 5
 
-/** The log of a registry in a topic of the cluster. */
+/** Stores a registry's log in a Kafka topic. */
 export function topicLog(options: TopicLogOptions): OpenRegistryLog {
   return async (...listener) => {
     const [apply, broken, restarted = () => refuseOther(options.topic), preview = () => null, opened = () => {}] =

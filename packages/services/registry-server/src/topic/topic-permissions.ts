@@ -12,11 +12,14 @@ const NEEDED = [
 interface RegistryIdentity {
   readonly topic: string
   readonly group: string
-  /** For messages; null if the credentials do not reveal it. */
+  /** The registry's principal for error messages, or null if its credentials do not reveal it. */
   readonly principal: string | null
 }
 
-/** An error for each ACL that a registry lacks on its topic and its transactional id. Otherwise only its first write would show that. */
+/**
+ * Returns an error for each ACL that the registry lacks on its topic or transactional ID. Otherwise only its first
+ * write would reveal this.
+ */
 export async function missingTopicAcls(
   admin: Admin,
   { topic, group, principal }: RegistryIdentity,

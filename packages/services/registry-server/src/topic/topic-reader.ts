@@ -18,12 +18,15 @@ import type { LogEnd, SchemasTopic } from './schemas-topic.ts'
 export interface ReaderListener {
   readonly apply: (record: LoggedRecord) => void
   readonly broken: BrokenListener
-  /** Throws if the state can't be reset. */
+  /** Resets the state before the log is replayed. Throws if that is impossible. */
   readonly restarted: (cause: RestartCause) => void
   readonly opened: (restores: number) => void
 }
 
-/** `replaced`: the applied records are no longer those of the log. `compacted`: tombstones may have been removed before they were applied. */
+/**
+ * Why the log is replayed. `replaced`: it no longer contains the applied records. `compacted`: tombstones may have been
+ * removed before they were read.
+ */
 export type RestartCause = 'replaced' | 'compacted'
 
 export interface ReaderDeps {
@@ -38,9 +41,12 @@ export interface ReaderDeps {
 const BACKOFF = { first: 100, max: 5_000 }
 /** The backoff after a failed request for the end offset, while a caller waits for it. */
 const SHORT_BACKOFF = { first: 20, max: 1_000 }
-/** How often the position is polled while a caller waits for it: the client skips transaction markers silently. */
+/**
+ * The backoff for polling the consumer's position. Polling is needed because the client skips transaction markers
+ * without an event.
+ */
 const POLL_BACKOFF = { first: 5, max: 200 }
-/** How often the end offset is requested again while a caller waits for it. A response may come from a broker that has missed the latest changes. */
+/** How often a waiting caller refreshes the end offset, in case the last response came from a stale broker. */
 const REFETCH_MS = 1_000
 /** After this timeout the request is retried, because its broker may have died. */
 const REQUEST_TIMEOUT_MS = 3_000
@@ -48,13 +54,13 @@ const REQUEST_TIMEOUT_MS = 3_000
 /** How many records are applied before yielding. A node that opens a large registry must keep responding to its cluster. */
 const MAX_POLL_RECORDS = 500
 
-/** Reads the topic as long as the registry runs, and passes its committed records on. */
+/** Follows the schemas topic while the registry runs, and passes committed records to the listener. */
 export class TopicReader {
   private readonly deps: ReaderDeps
   private readonly closing = new AbortController()
   private reading: Promise<void> = Promise.resolve()
   private consumer: Consumer | null = null
-  /** Null before the topic was found. */
+  /** The ID of the topic being read, or null until it is found. */
   private topicId: string | null = null
   /** Why the log must be read from its start. */
   private restartCause: RestartCause | null = null
@@ -77,22 +83,24 @@ export class TopicReader {
     this.staleness = new StalenessTimer(deps.clock)
   }
 
-  /** Everything before this offset was applied. */
+  /** The offset below which all records have been applied. */
   get position(): number {
     return this.next
   }
 
-  /** False from a restart until `readToEnd` resolves: the state has only some of the records then. */
+  /** Whether the state is complete. False from a restart until `readToEnd` resolves. */
   get isWhole(): boolean {
     return this.hasReachedEnd && this.restartCause === null
   }
 
-  /** What currently prevents the log from being read. */
+  /** The error that currently prevents reading the log, if any. */
   get failure(): Error | null {
     return this.lastError ?? this.lastRefusal
   }
 
-  /** Reads until `close`. Resolves when the topic was found for the first time. Rejects if it can't be used. */
+  /**
+   * Starts reading in the background until `close`. Resolves once the topic is found, and rejects if it is unusable.
+   */
   async start(signal: AbortSignal): Promise<void> {
     this.reading = this.read()
     await this.until(() => this.topicId !== null, signal)
@@ -105,11 +113,12 @@ export class TopicReader {
     this.staleness.stop()
   }
 
-  /** Resolves when everything that is committed now was applied. */
+  /** Resolves once all currently committed records have been applied. */
   async readToEnd(signal: AbortSignal): Promise<void> {
     for (;;) {
       const end = await this.end(signal)
-      // The consumer detects a recreated topic only when a broker rejects its next request.
+      // Close the consumer if the topic was recreated. By itself, it would notice only when a broker rejects its next
+      // request.
       if (this.topicId !== null && this.topicId !== end.topicId) this.consumer?.close()
       let isOutdated = false
       const timer = this.deps.clock.after(REFETCH_MS, () => (isOutdated = true))
@@ -123,8 +132,8 @@ export class TopicReader {
   }
 
   /**
-   * Resolves when the condition holds, which is checked after each change of the position. Rejects with the reason of the signal, and if the topic
-   * can't be read until an operator intervenes.
+   * Waits for a condition, which is rechecked whenever the position changes. Rejects if the signal is aborted, or on a
+   * read error that needs an operator.
    */
   async until(isTrue: () => boolean, signal: AbortSignal): Promise<void> {
     for (let polls = 0; !isTrue(); polls++) {
@@ -134,7 +143,7 @@ export class TopicReader {
     }
   }
 
-  /** Retries until there is a response: leader elections take a moment. */
+  /** Fetches the end offset, retrying through leader elections. */
   private async end(signal: AbortSignal): Promise<LogEnd> {
     for (let failures = 0; ; failures++) {
       try {
@@ -150,7 +159,10 @@ export class TopicReader {
     }
   }
 
-  /** One request at a time. Callers that arrive during one share the next: its response covers everything that was written before they arrived. */
+  /**
+   * Requests the end offset, one request at a time. Callers that arrive during a request share the next request, so
+   * that the result covers all writes before their call.
+   */
   private fetchEnd(): Promise<LogEnd> {
     this.nextEndRequest ??= this.endRequest.then(() => {
       this.nextEndRequest = null
@@ -192,7 +204,7 @@ export class TopicReader {
         else this.lastError = error as Error
         this.changed()
         await backOff(clock, BACKOFF, this.failures++, signal)
-        // Meanwhile a registry that has just started stops if its topic can't be used.
+        // Warn only after the backoff. If the topic is unusable at startup, the registry has stopped by then.
         if (!signal.aborted) log?.warn({ topic: topic.name, error }, 'cannot read the schemas, retrying')
       }
     }
@@ -201,7 +213,7 @@ export class TopicReader {
   private async open(): Promise<void> {
     const { listener, log, topic } = this.deps
     const limits = { signal: this.closing.signal }
-    // A topic that was deleted while the registry runs is not replaced by an empty one: schema ids would be reused.
+    // Create the topic only at startup. Recreating a deleted topic would lead to schema IDs being reused.
     if (this.topicId === null) await topic.create(limits)
     const { topicId, restores, deleteRetentionMs } = await topic.open(limits)
     const cause = this.topicId !== null && this.topicId !== topicId ? 'replaced' : this.restartCause
@@ -229,9 +241,10 @@ export class TopicReader {
     this.isApplying = false
     let isChecked = false
     for await (const records of consumer.batches()) {
-      // Stays set if this loop exits early: the position of the consumer has passed records then that were not applied.
+      // The flag stays set if the loop exits early, because the consumer's position is then past unapplied records.
       this.isApplying = true
-      // The topic may have been replaced before the consumer asked for it, which then reads the new one from the old offset.
+      // Check the topic ID once. If the topic was replaced before the consumer started, it is reading the new topic
+      // from the old offset.
       if (!isChecked && (await topic.id({ signal: this.closing.signal })) !== this.topicId) return
       isChecked = true
       for (const [at, record] of records.entries()) {
@@ -246,7 +259,10 @@ export class TopicReader {
     }
   }
 
-  /** A gap of more than one transaction marker has aborted or compacted records. After a long absence, tombstones may have been among them. */
+  /**
+   * Whether the reader may skip ahead to `offset`. A gap larger than one transaction marker may hide compacted
+   * tombstones, so a stale reader must replay the log instead.
+   */
   private mayPassTo(offset: number): boolean {
     if (this.staleness.isStale && this.next > 0 && offset > this.next + 1) this.restartCause ??= 'compacted'
     return this.restartCause === null
@@ -263,8 +279,8 @@ export class TopicReader {
   }
 
   /**
-   * Adopts the position of the consumer. Only timers may call this: while promises are being settled, the position is ahead of the records that were
-   * applied.
+   * Adopts the consumer's position. Call this only from a timer: while promises are settling, that position is ahead of
+   * the applied records.
    */
   private syncPosition(): void {
     const [position] = this.consumer?.position ?? []
@@ -281,7 +297,7 @@ export class TopicReader {
 
 const UTF8 = new TextDecoder('utf-8', { fatal: true })
 
-/** Throws an error that says what is wrong. */
+/** Parses a record of the schemas topic. Throws a descriptive error if it is invalid. */
 function readRecord({ offset, key, value }: ConsumedRecord): LoggedRecord {
   if (key === null) throw new Error('the record has no key')
   return {

@@ -19,7 +19,7 @@ export interface WriterDeps {
 interface Written {
   readonly first: number
   readonly last: number
-  /** `lost`: the topic was recreated, or has lost them. */
+  /** The outcome of the write. `lost` means that the topic was recreated, or has lost the records. */
   state: 'unknown' | 'committed' | 'lost'
 }
 
@@ -29,11 +29,14 @@ interface Call {
   readonly signal: AbortSignal
   readonly settled: PromiseWithResolvers<unknown>
   batch: WriteBatch | null
-  /** Whether it gets a transaction of its own, because one that it shared was rejected. */
+  /** Whether the call is retried in its own transaction, because a shared transaction was rejected. */
   isAlone: boolean
 }
 
-/** Calls that share one transaction. An abandoned attempt may still run, so it must not touch the state of the next turn. */
+/**
+ * Calls that share one transaction. Their state is kept per batch, so that an abandoned attempt that is still running
+ * cannot affect the next batch.
+ */
 interface WriteBatch {
   calls: Call[]
   /** The outcome of each call once the transaction is committed. */
@@ -46,18 +49,23 @@ interface WriteBatch {
 /** The maximum number of calls per transaction. They are decided without yielding to other requests. */
 const MAX_CALLS = 50
 
-/** How long a fenced instance waits for a record of the other one, which may have died. With jitter, so that waiting instances do not retry together. */
+/**
+ * How long a fenced instance waits for the fencing instance to write, in case it has died. Jitter keeps waiting
+ * instances from retrying together.
+ */
 const PAUSES = { first: 200, max: 2_000, jitter: 2 }
 
 /**
- * Writes in transactions, under a transactional id that all instances share. Beginning one aborts those of the others, so that nothing is left open by an
- * instance that has died. The offsets ensure that no decision rests on stale state: the records must directly follow the last one that was
- * applied when it was made, otherwise they are not committed. Calls that arrive during a transaction share the next one.
+ * Writes to the schemas topic in transactions. All instances share one transactional ID, so a new writer aborts any
+ * transaction that a dead instance left open.
+ *
+ * Records are committed only if they directly follow the last record that their decision saw, which rules out decisions
+ * on stale state. Calls that arrive during a transaction share the next transaction.
  */
 export class TopicWriter {
   private readonly deps: WriterDeps
   private producer: Producer | null = null
-  /** Whether another instance has written since this one, so that the producer epoch is stale. */
+  /** Whether another instance has written since our last write, which makes our producer epoch stale. */
   private isOutdated = false
   private waiting: Call[] = []
   private batch: WriteBatch | null = null
@@ -70,7 +78,7 @@ export class TopicWriter {
     this.deps = deps
   }
 
-  /** Why the last attempt to write has failed; null if it has not. */
+  /** The error of the last write attempt, or null if it did not fail. */
   get failure(): Error | null {
     return this.lastError
   }
@@ -101,7 +109,7 @@ export class TopicWriter {
     }
   }
 
-  /** Called when the records that were applied belong to another log. */
+  /** Called when the state is reset to replay the log. */
   restarted(): void {
     this.restarts++
     const written = this.batch?.written ?? null
@@ -127,7 +135,7 @@ export class TopicWriter {
     this.batch = null
   }
 
-  /** The records of one call must not keep the others from writing. */
+  /** Handles a failed batch. Retries each call alone, so that one call's bad records do not fail the others. */
   private fail({ calls, abandoned }: WriteBatch, error: unknown): void {
     if (abandoned.signal.aborted) return
     if (calls.length === 1) return calls[0]?.settled.reject(error)
@@ -135,7 +143,7 @@ export class TopicWriter {
     this.waiting.unshift(...calls)
   }
 
-  /** Resolves with false if a retry may succeed, after a backoff. */
+  /** Makes one attempt to write the batch. After a retriable error, backs off and resolves with false. */
   private async tryWrite(batch: WriteBatch, failures: number): Promise<boolean> {
     const { signal } = batch.abandoned
     signal.throwIfAborted()
@@ -146,7 +154,7 @@ export class TopicWriter {
       return true
     } catch (error) {
       this.resetProducer()
-      // After a commit was requested, the next attempt determines its outcome, whatever the error was.
+      // Once a commit was requested, retry on any error, because the next attempt finds out whether it succeeded.
       if (signal.aborted || !(batch.written !== null || isRetriable(error) || isFenced(error))) throw error
       this.lastError = isFenced(error) ? interrupted('other instances were writing') : (error as Error)
       await this.backOff(failures, signal)
@@ -154,7 +162,10 @@ export class TopicWriter {
     }
   }
 
-  /** Admits the waiting calls, but completes the first ones at once if they need no records: others may have written the same in the meantime. */
+  /**
+   * Moves waiting calls into the batch. Calls at the head of the queue complete at once if they no longer need a write,
+   * for example because another instance made the same change.
+   */
   private join(batch: WriteBatch): void {
     const calls = [...batch.calls, ...this.waiting].filter(isAwaited)
     while (calls[0] !== undefined && this.deps.reader.isWhole) {
@@ -168,7 +179,7 @@ export class TopicWriter {
     for (const call of batch.calls) call.batch = batch
   }
 
-  /** An immediate retry would fence the other instance, which would do the same. */
+  /** Waits before a retry. Otherwise two instances would keep fencing each other. */
   private async backOff(failures: number, signal: AbortSignal): Promise<void> {
     const { clock, reader } = this.deps
     const { seen } = this
@@ -191,13 +202,13 @@ export class TopicWriter {
     if (written.state === 'lost') throw interrupted('the topic was deleted')
   }
 
-  /** Everything between the begin of a transaction and its commit. */
+  /** The body of a transaction: catches up with the log, decides, and sends the records. */
   private async inTransaction(transaction: Transaction, batch: WriteBatch): Promise<void> {
     const { reader } = this.deps
     await reader.readToEnd(batch.abandoned.signal)
     const { written } = batch
     if (written?.state === 'committed') return
-    // The producer of this transaction has completed the previous one, but its marker may not be in the log yet.
+    // The previous transaction has ended, but its outcome is unknown until its marker has been read.
     if (written?.state === 'unknown' && reader.position <= written.last)
       throw interrupted('the previous transaction has not completed')
     batch.written = null
@@ -205,7 +216,7 @@ export class TopicWriter {
     if (records.length > 0) batch.written = { ...(await this.send(transaction, records)), state: 'unknown' }
   }
 
-  /** Calls after a change that can't be previewed wait for the next transaction. */
+  /** Runs the batch's decisions. Calls after a change that cannot be previewed are deferred to the next transaction. */
   private decide(batch: WriteBatch): readonly NewRecord[] {
     const { preview, reader } = this.deps
     batch.calls = batch.calls.filter(isAwaited)
@@ -218,7 +229,7 @@ export class TopicWriter {
     return all.flatMap(({ records }) => records)
   }
 
-  /** Resolves with the first and the last offset. */
+  /** Sends the records, and resolves with their first and last offset. */
   private async send(
     transaction: Transaction,
     records: readonly NewRecord[],
@@ -233,7 +244,9 @@ export class TopicWriter {
     return { first, last: first + records.length - 1 }
   }
 
-  /** Closes the producer without waiting for it. The next one aborts its transaction, or finds out that it was committed. */
+  /**
+   * Closes the producer without waiting. The next producer aborts its transaction, unless that was already committed.
+   */
   private resetProducer(): void {
     void this.producer?.close({ timeoutMs: 0 })
     this.producer = null
@@ -268,7 +281,7 @@ function explainError(call: Call, error: unknown): unknown {
   })
 }
 
-/** Whether another instance has begun a transaction. */
+/** Whether the error means that another instance has fenced this producer. */
 function isFenced(error: unknown): boolean {
   return error instanceof KafkaError && error.code === ErrorCode.PRODUCER_FENCED
 }

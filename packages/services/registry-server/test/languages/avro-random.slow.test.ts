@@ -18,7 +18,10 @@ const DEFAULTS: Readonly<Record<string, unknown>> = {
   bytes: 'a',
 }
 
-/** Schemas whose names come from few, so that two of them often have types and fields in common. Only readers have aliases. */
+/**
+ * Generates schemas from a small pool of names, so that two schemas often share types and fields. Only reader schemas
+ * have aliases.
+ */
 class Schemas {
   private readonly draw: Draw
   private readonly isReader: boolean
@@ -39,7 +42,7 @@ class Schemas {
     if (kind === 'map') return { type: 'map', values: this.type(depth - 1) }
     if (kind === 'union') return this.union(depth - 1)
     const name = draw.pick(['A', 'B', 'C', ...(this.isReader ? [] : ['E', 'F'])])
-    // Random values of types that contain themselves would be too large.
+    // Avoid recursive types, whose random values would be too large.
     if (this.names.has(name)) return this.complete.has(name) ? name : 'null'
     this.names.add(name)
     const aliases = this.isReader && draw.chance(50) ? { aliases: this.aliases.splice(0, 1) } : {}
@@ -77,14 +80,14 @@ class Schemas {
   }
 }
 
-/** A later version of a schema: some fields are gone, others have another type. */
+/** Evolves a schema by removing some fields and changing the types of others. */
 function changed(draw: Draw, schema: unknown): unknown {
   if (Array.isArray(schema)) return schema.map((part) => changed(draw, part))
   if (typeof schema !== 'object' || schema === null) return schema
   const entries = Object.entries(schema).map(([key, value]) => {
     if (key !== 'fields') return [key, changed(draw, value)]
     const fields = value as readonly { readonly type: unknown; readonly default?: unknown }[]
-    // A field may declare a type that others use.
+    // Keep fields that declare a type, because other fields may use it.
     const kept = fields.filter(({ type }) => typeof type !== 'string' || draw.chance(90))
     const isFree = (field: (typeof kept)[number]): boolean => typeof field.type === 'string' && !('default' in field)
     return [

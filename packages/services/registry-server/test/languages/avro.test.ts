@@ -73,7 +73,7 @@ describe('a reader', () => {
   })
 
   test('does not count as compatible because of a guess about a record that contains itself', () => {
-    // B can only be read if A can, which is found out after B was compared.
+    // B is compatible only if A is, and the result for A is not known until after B was compared.
     const parts = (last: string): object =>
       record(
         {

@@ -4,7 +4,7 @@ import { inject } from 'vitest'
 
 const FIRST = Number(process.env['MILLRACE_SEED'] ?? 1)
 
-/** Runs a check with different random choices, which are the same in each run of the tests. */
+/** Runs a check `runs` times with different fixed seeds. */
 export async function eachDrawn(
   name: string,
   runs: number,

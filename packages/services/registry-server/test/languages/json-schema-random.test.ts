@@ -63,7 +63,7 @@ function others(draw: Draw, depth: number, keyword: string): object {
   return draw.chance(40) ? {} : { [keyword]: draw.chance(50) ? false : schema(draw, depth) }
 }
 
-/** A later version: some parts are different. */
+/** Evolves a schema by changing random parts. */
 function changed(draw: Draw, part: unknown, depth: number): unknown {
   if (typeof part !== 'object' || part === null)
     return typeof part === 'number' && draw.chance(20) ? draw.between(0, 3) : part
@@ -73,7 +73,7 @@ function changed(draw: Draw, part: unknown, depth: number): unknown {
   return Object.fromEntries(kept.map(([key, value]) => [key, changed(draw, value, depth - 1)]))
 }
 
-/** A value that probably fits. */
+/** Generates a value that probably matches the schema. */
 function value(draw: Draw, { type, anyOf, enum: values, ...schema }: Schema): unknown {
   if (anyOf !== undefined) return value(draw, draw.pick(anyOf))
   if (values !== undefined) return draw.pick(values)

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import { jsonSchema } from '../../src/languages/json-schema/json-schema.ts'
 import { eachDrawn } from './drawn.ts'
 
-// Schemas and values are made of so few things that any value has a fair chance to fit any schema.
+// Schemas and values come from a small vocabulary, so that any value has a fair chance of matching any schema.
 
 const NAMES = ['a', 'b', 'ab']
 const SCALARS = [null, true, 0, 1, 2, 0.5, '', 'a', 'b', 'ab']
@@ -14,7 +14,7 @@ type Json = Readonly<Record<string, unknown>>
 
 class Schemas {
   private readonly draw: Draw
-  /** Also uses what Confluent's registry overlooks. */
+  /** Whether to also generate constraints that Confluent's registry does not check. */
   private readonly isLax: boolean
 
   constructor(draw: Draw, isLax: boolean) {
@@ -35,7 +35,7 @@ class Schemas {
     return draw.chance(40) ? { ...typed, type: undefined } : { ...typed, ...this.overlooked() }
   }
 
-  /** A later version, in which one place is different. */
+  /** Evolves a schema with one random change. */
   changed(schema: Json, depth: number): Json {
     const { draw } = this
     const keyword = draw.pick([...COMBINATIONS, 'properties'].filter((one) => one in schema).concat('not'))

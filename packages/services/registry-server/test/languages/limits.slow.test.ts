@@ -9,7 +9,7 @@ function parse(type: SchemaType, schema: unknown) {
   return LANGUAGES[type].parse(typeof schema === 'string' ? schema : JSON.stringify(schema), [])
 }
 
-/** Each type has the next one twice, so that there are 2 to the power of 100 ways from the first to the last. */
+/** Schemas in which each type refers to the next type twice, giving 2^100 paths from the first to the last. */
 const BRANCHING: readonly (readonly [SchemaType, (last: string) => unknown])[] = [
   [
     'AVRO',

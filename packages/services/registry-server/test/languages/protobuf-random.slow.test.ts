@@ -24,7 +24,7 @@ interface FieldPlan {
   readonly label: string
   readonly type: string
   readonly number: number
-  /** In a oneof, if it has a name. */
+  /** The name of the field's oneof, or '' if it has none. */
   readonly oneof: string
 }
 
@@ -38,7 +38,7 @@ function field(draw: Draw, number: number): FieldPlan {
   return { label: draw.pick(['', '', 'optional ', 'repeated ']), type: draw.pick(TYPES), number, oneof: '' }
 }
 
-/** A later version: some fields have gone, others are new or different. */
+/** Evolves a message by removing, adding and changing fields. */
 function changed(draw: Draw, plans: readonly FieldPlan[]): readonly FieldPlan[] {
   const kept = plans.filter(() => draw.chance(90))
   const others = kept.map((plan) => (draw.chance(15) ? field(draw, plan.number) : plan))
@@ -65,7 +65,7 @@ function typeOf(text: string): Type {
   return protobufjs.parse(text, new protobufjs.Root()).root.resolveAll().lookupType('Outer')
 }
 
-/** Small numbers, which mean the same in all types of the same form. */
+/** Generates a message with small numbers, which mean the same in all wire-compatible types. */
 function value(draw: Draw, type: Type, depth: number): object {
   const one = (field: Field): unknown => {
     if (field.resolvedType instanceof protobufjs.Type) return value(draw, field.resolvedType, depth - 1)
@@ -78,13 +78,13 @@ function value(draw: Draw, type: Type, depth: number): object {
   const set = type.fieldsArray.map((field) => field.resolve()).filter(isSet)
   const entries = set.map((field) => {
     const value = one(field)
-    // A reader that expects a single message gets those of a list as one, so that they must be the same.
+    // Repeat the same value, because a reader that expects a single message merges the items of a list.
     return [field.name, field.map ? { k: value } : field.repeated ? [value, value] : value]
   })
   return Object.fromEntries(entries) as object
 }
 
-/** Whether the reader finds in all fields that it has what was written. */
+/** Whether every field that the reader knows decodes to the value that was written. */
 function isReadable(reader: Type, written: Type, message: object): boolean {
   try {
     const read = reader.decode(written.encode(written.fromObject(message)).finish())
@@ -108,7 +108,7 @@ function agrees(
   })
 }
 
-/** Numbers of all types, `true`, enums, text and bytes as one text. */
+/** Converts numbers, booleans, enums, strings and bytes to text, so that they can be compared across types. */
 function plain(value: unknown): string {
   if (value instanceof Uint8Array) return Buffer.from(value).toString()
   if (typeof value === 'object' && value !== null && 'k' in value) return plain(value.k)

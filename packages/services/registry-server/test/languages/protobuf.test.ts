@@ -10,7 +10,7 @@ function golden(name: string): Buffer {
   return readFileSync(join(import.meta.dirname, '..', 'golden', name))
 }
 
-/** What differs, as the type and the path of each problem. */
+/** Returns the type and path of each incompatibility. */
 function problems(writer: string, reader: string): readonly string[] {
   const found = protobuf.parse(reader, []).problems(protobuf.parse(writer, []))
   return found.map(({ type, path }) => `${type} ${path}`)
@@ -126,7 +126,7 @@ describe('the compiled form', () => {
     const compiled = protobuf.parse(schema.formatted('serialized') ?? '', [])
     expect(compiled.normalized).toBe(schema.normalized)
     expect([...compiled.problems(schema), ...schema.problems(compiled)]).toEqual([])
-    // The parser of Go refuses the messages of which a map consists.
+    // The text must use `map<…>`, because Go's parser rejects explicit map entry messages.
     expect(compiled.canonical).toMatch(/\n {2}map<string, [\w.]+> items_by_name = 3;\n/)
     expect(compiled.canonical).not.toContain('Entry')
   })

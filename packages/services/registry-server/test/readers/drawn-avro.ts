@@ -4,9 +4,9 @@ import { double, type DrawnSchema, type Sample, zigzag } from './drawn-schema.ts
 
 interface DrawnType {
   readonly json: unknown
-  /** Its name in a union. */
+  /** The type's name as a branch of a union. */
   readonly branch: string
-  /** Branches of one kind can be told apart only by their names. */
+  /** The kind of value. Union branches of the same kind can be told apart only by name. */
   readonly kind: string
   readonly sample: (depth: number) => Sample
 }
@@ -19,7 +19,10 @@ const sized = (bytes: Buffer): Buffer => Buffer.concat([zigzag(bytes.length), by
 const joined = (parts: readonly Sample[]): Buffer => Buffer.concat(parts.map(({ bytes }) => bytes))
 const text = (value: string): Sample => ({ value, bytes: sized(Buffer.from(value)) })
 
-/** Avro schemas with what registries accept and libraries often do not: any names and defaults, and types that several references declare. */
+/**
+ * Generates Avro schemas with features that registries accept but libraries often reject: arbitrary names and defaults,
+ * and types declared by several references.
+ */
 export function drawnAvro(draw: Draw): DrawnSchema {
   const types = new Types(draw)
   const shared = types.record(1, [])
@@ -97,7 +100,7 @@ class Types {
       ['string', 'string', () => text(draw.pick(['', 'null', 'grüß']))],
       ['bytes', 'buffer', () => ({ value: Buffer.of(255, 0), bytes: sized(Buffer.of(255, 0)) })],
     ])
-    // None of these means anything for text.
+    // None of these logical types applies to strings, so they must be ignored.
     const logicalType = branch === 'string' ? draw.pick([undefined, 'date', 'decimal', 'constructor']) : undefined
     return { json: logicalType === undefined ? branch : { type: branch, logicalType }, branch, kind, sample }
   }

@@ -28,7 +28,7 @@ const FAULTS: readonly (readonly [reason: string, part: Part])[] = [
 ]
 const MONEY = { $id: 'https://example.com/money', type: 'object', properties: { cents: { type: 'integer' } } }
 
-/** JSON schemas of all drafts, with mistakes that do no harm and some that do. */
+/** Generates JSON schemas of all drafts, with both harmless and fatal mistakes. */
 export function drawnJson(draw: Draw): DrawnSchema {
   const [fault = null, faulty] = draw.chance(20) ? draw.pick(FAULTS) : []
   const [object, value] = drawnObject(draw, 2, faulty === undefined ? [] : [faulty])

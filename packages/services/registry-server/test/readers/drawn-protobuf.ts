@@ -1,7 +1,7 @@
 import type { Draw } from '@millrace/base'
 import { double, type DrawnSchema, type Sample, varint, zigzag } from './drawn-schema.ts'
 
-/** A type with one value, whose bytes begin after the tag. */
+/** A type with a sample value. The bytes exclude the field's tag. */
 interface DrawnType extends Sample {
   readonly name: string
   readonly wire: number
@@ -11,7 +11,7 @@ interface DrawnType extends Sample {
 interface DrawnField extends Sample {
   readonly text: string
   readonly key: string
-  /** Whether a compiled file has a nested message for it. */
+  /** Set if the compiler generates a nested message for the field. */
   readonly hidden: 'map' | 'group' | null
 }
 
@@ -49,14 +49,14 @@ const EXTRAS = [
   'service Shop { rpc Buy (elsewhere.Request) returns (elsewhere.Answer); }',
 ]
 
-/** .proto files with standard imports, custom options, and nested messages after maps and groups. */
+/** Generates .proto files with standard imports, custom options, and nested messages after maps and groups. */
 export function drawnProtobuf(draw: Draw): DrawnSchema {
   const syntax = draw.pick(['proto2', 'proto3'])
   const files = new Set<string>()
   const fields = draw.subset([1, 2, 3, 4, 5], 70).map((number) => drawnField(draw, { number, syntax, files }))
   const isCompiled = draw.chance(40)
   const countsHidden = isCompiled || draw.chance(50)
-  // Only the compiled file tells which of two messages with the same fields is meant.
+  // Without the compiled file the message index is ambiguous, so the messages need different fields to be told apart.
   const nested = [0, 1, 2].map((at) => ({ name: `Part${at}`, number: countsHidden && !isCompiled ? at + 1 : 1 }))
   const before = fields.filter(({ hidden }) => hidden === 'group' || (hidden === 'map' && countsHidden)).length
   const fault = draw.chance(10) ? draw.pick(['Missing', 'duplicate id']) : null

@@ -1,24 +1,24 @@
 import type { SchemaReference, SchemaType } from '@millrace/registry'
 
-/** A value as programs get it, and its bytes as the specification has them. No library writes these. */
+/** A decoded value and its encoding, which is built from the specification without any library. */
 export interface Sample {
   readonly value: unknown
   readonly bytes: Buffer
 }
 
-/** A random schema with records of it. */
+/** A random schema with sample records. */
 export interface DrawnSchema {
   readonly type: SchemaType
   readonly schema: string
   readonly references: readonly SchemaReference[]
-  /** Whether a producer registers it in its compiled form. */
+  /** Whether the producer registers the schema as a compiled descriptor. */
   readonly isCompiled?: boolean
-  /** What the reason must say for which nothing can be written with it; null if it can be used. */
+  /** Text expected in the error if the schema is unusable, or null if it is usable. */
   readonly fault: string | null
   readonly records: readonly (Sample & { readonly message?: string; readonly indexes?: Buffer })[]
 }
 
-/** Seven bits a byte, the lowest first. */
+/** Encodes an unsigned varint. */
 export function varint(value: number | bigint): Buffer {
   const bytes: number[] = []
   let rest = BigInt.asUintN(64, BigInt(value))

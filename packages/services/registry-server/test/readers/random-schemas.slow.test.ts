@@ -1,4 +1,5 @@
-// What the registry accepts, the formats of the client decode, and values go round. A schema that cannot be used is refused with its reason.
+// For any schema that the registry accepts, the client must decode and round-trip its values, or explain why the schema
+// is unusable.
 import type { Draw } from '@millrace/base'
 import type { Format } from '@millrace/client'
 import { type SchemaRegistry, schemaRegistry } from '@millrace/registry'
@@ -13,7 +14,7 @@ import { decode, encode, CONTEXT, withId } from './records.ts'
 
 const FORMATS = { AVRO: 'avro', PROTOBUF: 'protobuf', JSON: 'json' } as const
 
-/** Objects as their entries, because a field may be named `constructor` or `__proto__`. */
+/** Converts objects to lists of entries, because a field may be named `constructor` or `__proto__`. */
 function plain(value: unknown): unknown {
   if (typeof value !== 'object' || value === null || value instanceof Date) return value
   if (value instanceof Uint8Array) return Buffer.from(value)
@@ -49,7 +50,7 @@ async function check(server: TestRegistry, drawn: DrawnSchema, subject: string):
     const options = { id, ...(message !== undefined && { message }) }
     expect(plain(await decode(reader, await encode(format(options), value)))).toEqual(expected)
     const again = await encode(registry.jsonText(options), text).catch((error: Error) => {
-      // `{"base64": "…"}` is also a map of text. That is refused, not guessed.
+      // `{"base64": "…"}` could be bytes or a map of strings, so the encoder rightly rejects it as ambiguous.
       if (/fits (?:map and bytes|bytes and map)/.test(error.message)) return record
       throw error
     })

@@ -14,7 +14,7 @@ export async function encode<T>(format: Format<T>, value: T): Promise<Uint8Array
   return format.encode(value, CONTEXT)
 }
 
-/** A record of another producer. */
+/** Builds a payload in the wire format, as another producer would write it. */
 export function withId(id: number | string, hex: string): Buffer {
   return Buffer.from(id.toString(16).padStart(10, '0') + hex, 'hex')
 }

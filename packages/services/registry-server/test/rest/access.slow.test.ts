@@ -12,7 +12,10 @@ import { MemoryTopic } from '../../src/topic/memory-log.ts'
 import { encodeKey } from '../../src/topic/schema-key.ts'
 import { record, TestRegistry } from './registry.ts'
 
-/** Users log in with their name, and rules read `alice WRITE orders`, `deny alice READ orders` or `alice READ orders*`. */
+/**
+ * A fake cluster whose users log in by name. ACLs are written as `alice WRITE orders`, `deny alice READ orders` or
+ * `alice READ orders*`.
+ */
 class Cluster implements RegistryAccess {
   private readonly acls = new AclTable()
   private readonly authorizer = new StandardAuthorizer(aclsForSubjects(this.acls), {
@@ -69,7 +72,7 @@ const DENIED = '403 40301'
 const INT = { schema: '"int"' }
 const NO_ASSOCIATION = '404 40410'
 
-/** What somebody without any right gets. Each route must be here. */
+/** The response that a user without permissions gets from each route. Every route must be listed. */
 const WITHOUT_RIGHTS: Readonly<Record<string, readonly [request: string, answer: unknown, body?: object]>> = {
   'GET /': ['GET /', {}],
   'POST /': ['POST /', {}],

@@ -34,7 +34,7 @@ test('answers have the type that the client asks for', async () => {
     expect(await registry.send('POST /subjects/a/versions', SCHEMA, { 'content-type': sent })).toMatchObject({
       status: 200,
     })
-  // A web page can send these to any address without being asked.
+  // These types must be rejected, because a web page can send them anywhere without a CORS preflight.
   for (const sent of ['text/plain', 'application/x-www-form-urlencoded'])
     expect(await registry.send('POST /subjects/a/versions', SCHEMA, { 'content-type': sent })).toMatchObject({
       status: 415,

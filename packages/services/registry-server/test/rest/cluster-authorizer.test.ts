@@ -12,7 +12,7 @@ const ACLS = aclsFor({ user: 'ada', kind: 'producer', topics: ['orders'] })
 const DISABLED = new KafkaError(ErrorCode.SECURITY_DISABLED, 'ACLs')
 const AUTHORIZER = { 'authorizer.class.name': 'StandardAuthorizer' }
 
-/** What a cluster with two brokers responds. */
+/** The responses of a fake cluster with two brokers. */
 interface Responses {
   acls: readonly Acl[] | Error
   brokers: readonly (Readonly<Record<string, string>> | Error)[]

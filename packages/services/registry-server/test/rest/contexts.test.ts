@@ -108,7 +108,7 @@ test('a context that comes again does not give its ids a second time, also after
   await registry.register(':.test:a', record('A', 'x'))
   await remove(':.test:a')
   await registry.call('DELETE /contexts/.test')
-  // Once more, with nothing but settings.
+  // Recreate and delete the context again, this time with only settings in it.
   await registry.call('PUT /config/:.test:', { compatibility: 'FULL' })
   await registry.call('DELETE /contexts/.test')
   await registry.register('b', record('B', 'x'))

@@ -11,7 +11,7 @@ test('a subject is deleted in two steps, and then begins anew', async () => {
   expect(await registry.call('DELETE /subjects/a?permanent=true')).toBe('404 40405')
   expect(await registry.call('DELETE /subjects/a')).toStrictEqual([1, 2])
   expect(await registry.call('DELETE /subjects/a')).toBe('404 40404')
-  // Records still have its ids, and its settings stay for the next version.
+  // After a soft deletion, the schemas are still readable by ID, and the subject keeps its settings.
   expect(await registry.call('GET /schemas/ids/2')).toMatchObject({ schemaType: 'AVRO' })
   expect(await registry.call('GET /config/a')).toStrictEqual({ compatibilityLevel: 'NONE' })
   expect(await registry.call('GET /mode/a')).toStrictEqual({ mode: 'READWRITE' })
@@ -83,7 +83,7 @@ describe('a type that a schema uses', () => {
     return registry
   }
 
-  /** Writes version 1 of the type as another registry may, which does not ask who uses it. */
+  /** Overwrites version 1 of the type directly, like another registry that does not check for references. */
   async function overwrite({ topic }: TestRegistry, value: object | null): Promise<void> {
     const ignore = (): void => undefined
     const log = await topic.open(ignore, ignore, ignore)
@@ -176,12 +176,13 @@ test('a version that others refer to stays, unless they go with it', async () =>
   expect(await registry.call('DELETE /subjects/a/versions/1')).toBe('422 42206')
   expect(await registry.call('DELETE /subjects/a')).toStrictEqual([1, 2])
   expect(await registry.register('c', user, { references })).toBe('422 42201')
-  // Another registry may have registered it before the deletion.
+  // An import may refer to the deleted version, because another registry may have accepted the schema before the
+  // deletion.
   await registry.call('PUT /mode/c', { mode: 'IMPORT' })
   expect(await registry.register('c', user, { references, id: 2 })).toBe(2)
   await registry.call('PUT /mode/c', { mode: 'READWRITE' })
 
-  // Its producers and consumers go on working.
+  // Producers and consumers of the imported schema keep working.
   const sent = { schema: JSON.stringify(user), references }
   expect(await registry.call('POST /subjects/c', sent)).toMatchObject({ id: 2 })
   expect(await registry.call('POST /subjects/b?deleted=true', sent)).toMatchObject({ id: 2 })

@@ -1,4 +1,4 @@
-// The topic of Karapace, with the bytes that its releases write.
+// Tests taking over a Karapace topic, using the exact bytes that its releases write.
 import { createTestCluster } from '@millrace/testing'
 import { expect, test } from 'vitest'
 import { MemoryTopic } from '../../src/topic/memory-log.ts'
@@ -11,10 +11,10 @@ const JSON_SCHEMA = '{"properties":{"id":{"type":"integer"}},"required":["id"],"
 const MONEY = 'syntax = "proto3";\npackage shop;\n\nmessage Money {\n  string currency = 1;\n}\n'
 const INVOICE =
   'syntax = "proto3";\npackage shop;\n\nimport "money.proto";\n\nmessage Invoice {\n  Money total = 1;\n  State state = 2;\n\n  enum State {\n    NEW = 0;\n  }\n}\n'
-/** A deletion has an empty value, which is not null. */
+/** Karapace writes a deletion as an empty value instead of null. */
 const DELETED = ''
 
-/** How old releases wrote keys. Newer ones go on with it in a topic that has such keys. */
+/** The key format of old Karapace releases. Newer releases keep using it in topics that have such keys. */
 const oldKey = (subject: string, version: number): string =>
   `{"subject":"${subject}","version":${version},"magic":1,"keytype":"SCHEMA"}`
 const newKey = (subject: string, version: number): string =>
@@ -79,7 +79,7 @@ test('a registry goes on with the topic of Karapace', async () => {
   expect(await registry.call('GET /config/orders-value')).toStrictEqual({ compatibilityLevel: 'NONE' })
   expect(await registry.call('GET /config/customer-value')).toBe('404 40408')
 
-  // Programs register their schemas as they have them, with the members in any order.
+  // Applications register their schemas with the members in any order.
   const fields = [{ name: 'a', type: ['null', 'string'], default: null }]
   const order = { type: 'record', name: 'Order', namespace: 'shop', fields }
   expect(await registry.register('orders-value', order)).toBe(1)

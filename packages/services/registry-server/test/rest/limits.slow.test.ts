@@ -10,7 +10,7 @@ test('what clients can make the registry keep has limits', async () => {
     2,
     '422 42205',
   ])
-  // What is there already is not rejected by the limits.
+  // The limits do not reject a schema that is already registered.
   expect(await registered('a', 'y')).toBe(2)
   expect([await registered(':.b:a', 'x'), await registered(':.c:a', 'x')]).toStrictEqual([1, '422 42205'])
   expect(await registry.register('d', record('A', 'x'.repeat(1500)))).toBe(3)

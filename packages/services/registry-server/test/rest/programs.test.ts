@@ -5,7 +5,7 @@ import { TestRegistry } from './registry.ts'
 
 const ORDERS = { topic: 'orders', part: 'value' } as const
 
-/** Writes with one program and reads with another, which know each other only through the registry. */
+/** Encodes a value with one client and decodes it with another. They share only the registry. */
 async function passed<T>(writer: Format<T>, reader: Format<T>, value: T): Promise<T> {
   await writer.prepareEncode?.(value, ORDERS)
   const bytes = writer.encode(value, ORDERS)

@@ -25,7 +25,7 @@ const VALUES = [
 ]
 const PROTO = 'syntax = "proto3"; message A { string x = 1; }'
 const SCHEMAS = ['"int"', '"string"', '{}', '{"type":"object"}', '{"type":"record","name":"A","fields":[]}', PROTO]
-/** Often the same, so that there is something to find. */
+/** Names repeat often, so that lookups sometimes succeed. */
 const NAMES = [
   'a',
   'a',
@@ -86,7 +86,7 @@ const QUERIES = [
   'fetchMaxId',
 ]
 
-/** A value that fits the member in most cases, or any other. */
+/** Generates a value for a request member: usually valid, sometimes arbitrary. */
 function member(draw: Draw, name: string): unknown {
   if (draw.chance(30)) return draw.pick(VALUES)
   if (name === 'schema') return draw.pick(SCHEMAS)
@@ -147,7 +147,7 @@ test('no request makes the registry fail', async () => {
       )
       seen[status] = (seen[status] ?? 0) + 1
     }
-    // Otherwise the requests would say little.
+    // Make sure that enough requests succeeded for the test to be meaningful.
     expect(seen[200]).toBeGreaterThan(50)
   })
 })

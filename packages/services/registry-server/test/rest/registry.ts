@@ -8,7 +8,7 @@ import { MemoryTopic } from '../../src/topic/memory-log.ts'
 
 const INFO = { clusterId: 'test-cluster', version: '0.0.0' }
 
-/** A log that records the problems that are logged. */
+/** Returns a logger that collects the logged problems. */
 export function noted(): { readonly log: Logger; readonly lines: string[] } {
   const lines: string[] = []
   const ignore = (): void => undefined
@@ -19,7 +19,7 @@ export function noted(): { readonly log: Logger; readonly lines: string[] } {
 
 export interface Answer {
   readonly status: number
-  /** Parsed, where it is JSON. */
+  /** The response body, parsed if it is JSON. */
   readonly body: unknown
   readonly type: string
 }
@@ -54,7 +54,7 @@ export class TestRegistry {
     return new TestRegistry(await startRegistry(options), topic)
   }
 
-  /** Answers with the body, or with `STATUS CODE` for an error. */
+  /** Sends a request and returns the body, or the HTTP status and error code as `STATUS CODE`. */
   async call(request: string, body?: unknown): Promise<unknown> {
     const { status, body: answer } = await this.send(request, body)
     return status < 400 ? answer : `${status} ${(answer as { readonly error_code: number }).error_code}`
@@ -65,7 +65,7 @@ export class TestRegistry {
     const type = { 'content-type': 'application/vnd.schemaregistry.v1+json' }
     const sent = body === undefined ? '' : typeof body === 'string' ? body : JSON.stringify(body)
     const length = { 'content-length': Buffer.byteLength(sent) }
-    // Random tests send thousands of requests, and fetch needs several times as much processor time for each.
+    // Use `node:http`, because random tests send thousands of requests and `fetch` costs several times as much CPU.
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
       httpRequest(this.url + path, { method, headers: { ...type, ...length, ...headers } }, resolve)
         .on('error', reject)

@@ -125,7 +125,7 @@ test('metadata and rules are kept, and belong to the id, because clients act on 
   expect(await registry.register('a', record('A', 'x'))).toBe(1)
   expect(await registry.register('a', record('A', 'x'), contract)).toBe(2)
   expect(await registry.call('GET /schemas/ids/2')).toMatchObject(contract)
-  // What a client leaves out comes from the version before.
+  // Metadata and rules that the client omits are inherited from the previous version.
   expect(await registry.register('a', record('A', 'x', 'y'))).toBe(3)
   expect(await registry.call('GET /subjects/a/versions/3')).toMatchObject(contract)
   expect(await registry.call('GET /subjects/a/metadata?key=owner&value=ada')).toMatchObject({ version: 3 })

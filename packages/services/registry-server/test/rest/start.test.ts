@@ -36,7 +36,7 @@ test('records that cannot be used and requests that fail are in the log', async 
   topic.append = () => {
     throw new Error('the disk is full')
   }
-  // A client that tries again does not fill the log.
+  // Retries of a failing request must not flood the log.
   for (let at = 0; at < 3; at++)
     expect(await registry.call('POST /subjects/a/versions', { schema: '"int"' })).toBe('500 50001')
   expect(log.lines).toStrictEqual([

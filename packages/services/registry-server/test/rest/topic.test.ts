@@ -27,7 +27,7 @@ test('a schema whose key was written in another order stays deleted after compac
   expect(await registry.call('GET /subjects?deleted=true')).toStrictEqual([])
   expect(await registry.call('GET /schemas/ids/7')).toBe('404 40403')
   expect(await registry.call('GET /config/a')).toBe('404 40408')
-  // Records in topics may have the id 7.
+  // ID 7 must not be reused, because records in topics may still carry it.
   expect(await registry.register('b', '"int"')).toBe(8)
 })
 

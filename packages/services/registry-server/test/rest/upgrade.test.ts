@@ -7,7 +7,7 @@ interface Stored {
   readonly what: string
   readonly schemaType: string
   readonly sent: string
-  /** By the release before. */
+  /** The schema text as the previous release stored it. */
   readonly stored: string
   readonly normalize: readonly boolean[]
 }

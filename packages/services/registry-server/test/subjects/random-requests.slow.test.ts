@@ -9,7 +9,7 @@ const SUBJECTS = ['a', 'b', ':.x:a']
 
 type Sent = readonly [request: string, body?: object]
 
-/** Random requests that belong together. */
+/** Generates a sequence of related random requests. */
 function requests(draw: Draw): readonly Sent[] {
   const subject = draw.pick(SUBJECTS)
   const deleted = draw.pick([
@@ -46,7 +46,10 @@ async function dumpState(registry: TestRegistry): Promise<unknown> {
   return Promise.all(paths.map(async (path) => [path, await registry.call(`GET ${path}`)]))
 }
 
-/** Its registry previews each change before it writes it, which must leave no traces. */
+/**
+ * Wraps a topic so that each change is previewed and rolled back before it is written. This must leave no trace in the
+ * state.
+ */
 function previewed(topic: MemoryTopic): MemoryTopic {
   const open: OpenRegistryLog = async (apply, broken, restarted, preview) => {
     const log = await topic.open(apply, broken, restarted)
@@ -85,7 +88,7 @@ interface Listed {
   readonly references?: readonly { readonly subject: string; readonly version: number }[]
 }
 
-/** The text of a schema, and those that it refers to. */
+/** Returns a schema's text together with the texts of its references. */
 async function meaningOf(registry: TestRegistry, { schema, references = [] }: Listed): Promise<unknown> {
   const used = references.map(async ({ subject, version }) =>
     meaningOf(registry, (await registry.call(`GET /subjects/${subject}/versions/${version}?deleted=true`)) as Listed),

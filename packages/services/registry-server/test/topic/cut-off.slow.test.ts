@@ -24,11 +24,11 @@ beforeAll(async () => {
 })
 afterAll(() => cluster.close())
 
-/** The way of one instance to the cluster, and its time. */
+/** Controls one registry instance's connection to the cluster, and its clock. */
 class Link {
-  /** How many of the next descriptions of the topic fail. */
+  /** The number of upcoming attempts to describe the topic that fail. */
   failures = 0
-  /** The same from the start of the next consumer on. */
+  /** Like `failures`, but takes effect when the next consumer starts. */
   failuresOfConsumer = 0
   private reading: Pick<Consumer, 'close'> | null = null
   private readonly timers = new Set<() => void>()
@@ -130,7 +130,7 @@ test('a write is made once if the topic is read again before its records come ba
   await cluster.client.admin.createTopic({ name: 'again', partitions: 1, configs: CONFIGS })
   const link = new Link()
   const client = interrupted(link.client, async (send) => {
-    // The records of this attempt are aborted, which leaves a gap.
+    // Writing this record first makes the attempt abort, which leaves a gap in the offsets.
     await cluster.client.producer().send({ topic: 'again', key: '{"keytype":"NOOP","magic":0}', value: null })
     link.passRetention()
     return send()

@@ -6,14 +6,14 @@ import type { LoggedRecord, NewRecord, Preview, RegistryLog } from '../../src/to
 import { topicLog } from '../../src/topic/topic-log.ts'
 import { previewIn, schema } from './opened-log.ts'
 
-/** A change that a program asked an instance for. */
+/** A write that the test requested from a registry instance. */
 interface Change {
   readonly name: string
-  /** The first of its versions; null if there was no answer, or an error. */
+  /** The first version that the change wrote, or null after an error or no response. */
   version: number | null
 }
 
-/** What an instance knows. Each record has the next version and the name of the change that it belongs to. */
+/** An instance's applied records. Each has the next version number and the name of its change. */
 interface State {
   readonly records: LoggedRecord[]
 }
@@ -25,14 +25,14 @@ interface Opened {
 }
 
 const SUBJECT = 'orders'
-/** Long enough for an election of leaders and the end of a transaction. */
+/** Long enough for a leader election and for a transaction to end. */
 const TIMEOUT_MS = 8_000
 const MAX_CHANGES = 200
 
 /** Instances of a registry that write at the same time, are killed and lose their connections. */
 export class Instances {
   readonly changes: Change[] = []
-  /** Why calls have failed. */
+  /** The error messages of failed calls. */
   readonly errors: string[] = []
   private readonly cluster: SimulatedCluster
   private readonly draw: Draw
@@ -40,14 +40,14 @@ export class Instances {
   private isHealed = false
   private processes = 0
 
-  /** `hasFaults`: that of the cluster. The instances are disturbed in any case. */
+  /** `hasFaults` says whether the cluster has faults. The registry instances always do. */
   constructor(cluster: SimulatedCluster, seed: number, hasFaults: boolean) {
     this.cluster = cluster
     this.hasFaults = hasFaults
     this.draw = new Draw(new SeededRandom(`instances/${seed}`))
   }
 
-  /** Runs so many instances until the cluster has healed, and then checks what they have done. */
+  /** Runs `count` instances until the cluster has healed, then checks the results. */
   async run(count: number): Promise<void> {
     const runs = Array.from({ length: count }, () => this.keepRunning())
     await this.cluster.healed
@@ -66,7 +66,7 @@ export class Instances {
     return this.isHealed || this.changes.length >= MAX_CHANGES
   }
 
-  /** One instance after the other. */
+  /** Starts a new instance whenever the previous instance ends. */
   private async keepRunning(): Promise<void> {
     while (!this.isOver) {
       const process = this.cluster.startProcess(`registry-${++this.processes}`)
@@ -108,7 +108,10 @@ export class Instances {
       throw new Error(`${name} was answered before its instance had applied it`)
   }
 
-  /** What anybody was told to be written must be there, unless a leader that was replaced and does not know it yet has answered. */
+  /**
+   * Checks that a read sees every acknowledged write. Not enforced under cluster faults, where a stale leader may
+   * respond.
+   */
   private async poll(log: RegistryLog, state: State): Promise<void> {
     const last = Math.max(0, ...this.changes.map(({ version }) => version ?? 0))
     try {
@@ -121,7 +124,7 @@ export class Instances {
   }
 
   private failed(error: unknown): void {
-    // A broker whose clock is hours late refuses what was written in its future.
+    // A broker whose clock is hours behind rejects timestamps as too far in the future.
     if (!isRetriable(error) && !(error as Error).message.includes('message.timestamp.after.max.ms')) throw error
     this.errors.push((error as Error).message)
   }
@@ -185,7 +188,7 @@ function record(version: number, name: string, count: number): NewRecord {
   return { key, value: { ...(value as object), name, count } }
 }
 
-/** How many records its change has. */
+/** Returns the number of records in the change that this record belongs to. */
 function countOf(record: LoggedRecord | undefined): number {
   return (record?.value as { readonly count?: number } | undefined)?.count ?? 0
 }

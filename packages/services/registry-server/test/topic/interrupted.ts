@@ -2,7 +2,7 @@ import type { Client, Producer, ProducerOptions, SentRecord, Transaction } from 
 
 type Send = () => Promise<readonly SentRecord[]>
 
-/** A client that calls `between` instead of sending the first records of a transaction, which `between` has to do. */
+/** Wraps a client to intercept its first transactional send. `between` must call `send` itself. */
 export function interrupted(client: Client, between: (send: Send) => ReturnType<Send>): Client {
   let isDone = false
   const transactionOf = (transaction: Transaction): Pick<Transaction, 'sendAll'> => ({

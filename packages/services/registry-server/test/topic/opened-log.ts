@@ -3,7 +3,7 @@ import type { LoggedRecord, NewRecord, Preview, RegistryLog } from '../../src/to
 import { decodeKey, encodeKey, type SchemaKey } from '../../src/topic/schema-key.ts'
 import { topicLog, type TopicLogOptions } from '../../src/topic/topic-log.ts'
 
-/** A log with what it has passed to its state. */
+/** An open log, with the records that it has applied. */
 export interface OpenedLog extends RegistryLog, AsyncDisposable {
   readonly applied: LoggedRecord[]
   readonly broken: { readonly offset: number; readonly reason: string }[]
@@ -40,7 +40,7 @@ export async function openLog(
   }
 }
 
-/** Lets decisions see records that are not written yet, as long as they are made. */
+/** A `Preview` that temporarily appends the unwritten records to `records`. */
 export function previewIn(records: LoggedRecord[]): Preview {
   return (added, offset) => {
     const before = records.length

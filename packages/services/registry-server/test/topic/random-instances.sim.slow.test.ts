@@ -3,10 +3,10 @@ import { expect, inject, test } from 'vitest'
 import { Instances } from './instances.ts'
 
 const SEEDS = 2 * inject('depth')
-/** In every fourth run the cluster itself has no faults. */
+/** The first seed. With every fourth seed, the cluster itself has no faults. */
 const FIRST = Number(process.env['MILLRACE_SEED'] ?? 3)
 
-/** Acknowledged records must survive power cuts, and the checks need all of them. */
+/** Acknowledged records must survive power cuts, and the checks need the uncompacted log. */
 const PROPERTIES = {
   'flush.mode': 'fsync',
   'log.cleaner.enable': 'false',
@@ -29,7 +29,7 @@ test.each(Array.from({ length: SEEDS }, (_, at) => FIRST + at))(
     })
     expect(report.violation).toBeNull()
     const { changes } = instances as unknown as Instances
-    // The cluster is whole again then.
+    // The last change must succeed, because the cluster has healed by then.
     expect(changes.at(-1)?.version).toBeGreaterThan(0)
   },
 )

@@ -9,7 +9,7 @@ import { noted } from '../rest/registry.ts'
 import { interrupted } from './interrupted.ts'
 import { openLog, schema, schemaKey } from './opened-log.ts'
 
-/** Each of the 50 partitions that this topic has by default costs as much as one of a test. */
+/** Use one transaction state partition instead of the default 50, to keep the tests fast. */
 const properties = { 'transaction.state.log.num.partitions': '1' }
 
 let cluster: TestCluster
@@ -153,7 +153,7 @@ describe('several instances', () => {
     left.catch(() => undefined)
     await sent.promise
     await using log = await openLog(cluster, { topic: 'left' })
-    // What is not committed was not written.
+    // The dead instance's uncommitted records must never be applied.
     await log.current()
     await log.write(() => ({ records: [schema('orders', 1)], answer: null }))
     expect(log.applied.map(({ key }) => key)).toEqual([schemaKey('orders', 1)])
@@ -207,7 +207,7 @@ describe('a decision', () => {
     const versions = outcomes.filter((outcome) => outcome !== refusal)
     expect(versions).toEqual(Array.from({ length: 36 }, (_, at) => at + 1))
     expect(log.applied.map(({ key }) => key)).toEqual(versions.map((version) => schemaKey('orders', version as number)))
-    // Each transaction ends with a record of its own.
+    // Each transaction adds one marker, so the 36 records took fewer than five transactions.
     expect((await cluster.client.admin.offsets('together', 0)).latest).toBeLessThan(36 + 5)
   })
 

@@ -21,13 +21,12 @@ export const accessPage: Page = {
   show: async (request) => buildView(await readAccess(request.visitor), request),
 }
 
-/** The page for what was read. */
 export function buildView(state: AccessState, request: PageRequest): PageView {
   const { snapshot, query, nowMs } = request
   const acls = isKnown(state.rules) ? state.rules : []
   const { user = '', on = '' } = query
   const isAdding = query['change'] === 'add'
-  // While an ACL is being entered, its user does not filter the list.
+  // While the form for a new ACL is open, `user` is a form field and does not filter the list.
   const found = acls.filter(
     (rule) => (user === '' || isAdding || appliesTo(rule, user)) && (on === '' || matchesResource(rule, on)),
   )
@@ -115,12 +114,12 @@ function renderRow(acl: AclGroup, user: string | undefined, mayChange: boolean):
   </tr>`
 }
 
-/** Drops the preposition of a phrase such as `describe configs of`, which only a sentence needs. */
+/** Formats operations for a list, dropping the preposition from phrases such as `describe configs of`. */
 export function formatOperations(operations: readonly Acl['operation'][]): string {
   return operationsText(operations).replaceAll(/ (?:of|with|for|on)(?=,| and |$)/g, '')
 }
 
-/** What expires soon, such as certificates. */
+/** Renders upcoming expirations, such as those of certificates. */
 export function expiriesPart(findings: readonly Finding[], nowMs: number): Markup {
   if (findings.length === 0)
     return html`<h2>Expiring certificates</h2>

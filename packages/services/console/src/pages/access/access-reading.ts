@@ -5,7 +5,6 @@ import { type ReadResult, tryRead } from '../read-result.ts'
 
 export interface AccessState {
   readonly rules: ReadResult<Acl>
-  /** Those who log in with SCRAM. */
   readonly users: ReadResult<ScramUser>
   readonly quotas: ReadResult<ClientQuotas>
 }

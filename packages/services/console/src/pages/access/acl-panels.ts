@@ -132,7 +132,7 @@ function parseType({ type }: Query): Type {
   return type !== undefined && Object.hasOwn(TYPES, type) ? (type as Type) : 'topic'
 }
 
-/** Null until a user, an operation and a name are given. */
+/** Reads the ACL from the form. Returns null until it has a user, an operation and a resource name. */
 function parseAcl(query: Query): AclGroup | null {
   const type = parseType(query)
   const { user = '', name = '', host = '' } = query

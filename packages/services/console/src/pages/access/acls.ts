@@ -54,13 +54,13 @@ export const OPERATIONS_OF = {
   ],
 } as const satisfies Partial<Record<Acl['resourceType'], readonly Acl['operation'][]>>
 
-/** `read and write`. */
+/** Lists operations in words, such as `read and write`. */
 export function operationsText(operations: readonly Acl['operation'][]): string {
   const words = operations.map((one) => OPERATIONS[one])
   return words.length < 2 ? words.join('') : `${words.slice(0, -1).join(', ')} and ${words.at(-1)}`
 }
 
-/** `topic orders`, `all topics`, `topics with prefix seller.`. */
+/** Describes a resource pattern, such as `topic orders`, `all topics` or `topics with prefix seller.`. */
 export function resourceText({ resourceType, resourceName, patternType }: Resource): string {
   const [one, all] = RESOURCES[resourceType]
   if (resourceType === 'cluster' || resourceName === '*') return all
@@ -71,13 +71,16 @@ export function userText(principal: string): string {
   return principal === 'User:*' ? 'everybody' : typedUser(principal)
 }
 
-/** A principal as typed in forms and commands, such that `toPrincipal` restores it. So `User:spiffe://shop/web` keeps its type. */
+/**
+ * Formats a principal for forms and commands. `User:` is dropped only if `toPrincipal` would restore it, so
+ * `User:spiffe://shop/web` keeps its prefix.
+ */
 export function typedUser(principal: string): string {
   const name = principal.replace(/^User:/, '')
   return toPrincipal(name) === principal ? name : principal
 }
 
-/** A whole sentence about an ACL. */
+/** Describes an ACL in a full sentence. */
 export function aclText(acl: AclGroup): string {
   const may = acl.permission === 'deny' ? 'may not' : 'may'
   const from = acl.host === '*' ? '' : ` from ${acl.host}`
@@ -86,7 +89,9 @@ export function aclText(acl: AclGroup): string {
   return `${userText(acl.principal)} ${may} ${operationsText(acl.operations)} ${what}${from}`
 }
 
-/** Sorted by user. Deny ACLs come first, because they take precedence. */
+/**
+ * Groups ACLs that differ only in their operation, sorted by user. Deny ACLs come first, because they take precedence.
+ */
 export function groupAcls(acls: readonly Acl[]): readonly AclGroup[] {
   const groupKey = ({ principal, permission, resourceType, resourceName, patternType, host }: Acl): string =>
     JSON.stringify([principal, permission !== 'deny', resourceType, resourceName, patternType, host])
@@ -128,7 +133,7 @@ export function appliesTo({ principal }: Pick<Acl, 'principal'>, user: string): 
   return principal === 'User:*' || principal === toPrincipal(user)
 }
 
-/** A name with a type, such as `Group:x`, is used as it is. */
+/** Adds the prefix `User:`, unless the name already has a type, as in `Group:x`. */
 export function toPrincipal(user: string): string {
   return /^[A-Za-z]+:./.test(user) ? user : `User:${user}`
 }

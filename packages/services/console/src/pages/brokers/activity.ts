@@ -18,7 +18,10 @@ const MAX_ROWS = 20
 /** The part of a broker's recent activity that its page shows. */
 type ShownActivity = Pick<BrokerActivity, 'spanMs' | 'phases' | 'traffic'>
 
-/** Has the busiest clients of the topics that the visitor may see. It is null if the broker reports nothing. */
+/**
+ * Returns a broker's recent activity, limited to the topics that the visitor may see, or null if the broker reports
+ * none.
+ */
 export function visibleActivity(broker: number, { history, snapshot }: PageRequest): ShownActivity | null {
   const activity = history.activity(broker)
   if (activity === null) return null

@@ -69,13 +69,13 @@ export const brokerPage: Page = {
 
 interface BrokerSettings {
   readonly version: string | null
-  /** Whether it gets no new partitions. */
+  /** Whether the broker is excluded from new partition assignments. */
   readonly isCordoned: boolean
 }
 
 const NO_SETTINGS: BrokerSettings = { version: null, isCordoned: false }
 
-/** What only the broker itself reports. */
+/** Reads the settings that only the broker itself can report. */
 async function readSettings({ admin }: Client, id: number): Promise<BrokerSettings> {
   const settings = await admin.brokerConfigs(id, { timeoutMs: ANSWER_MS }).catch(() => [])
   const valueOf = (name: string): string | null => settings.find((one) => one.name === name)?.value ?? null
@@ -85,7 +85,7 @@ async function readSettings({ admin }: Client, id: number): Promise<BrokerSettin
   }
 }
 
-/** The worst finding about the broker, or that it runs. */
+/** Renders the broker's worst finding, or states that it is running. */
 function renderHeading({ id, isRunning }: BrokerState, { snapshot }: PageRequest): Markup {
   const finding = snapshot.findings.find(({ subject }) => subject?.type === 'broker' && subject.name === String(id))
   if (finding === undefined) return html`<h1>Broker ${id} ${isRunning ? 'is running' : 'is down'}.</h1>`
@@ -172,7 +172,7 @@ interface Stored {
   readonly isLed: boolean
 }
 
-/** The partitions that need most of the broker's disks. */
+/** Returns the partitions that use the most disk space on a broker. */
 function largestOn({ topics }: ClusterSnapshot, broker: number): readonly Stored[] {
   const storedOf = ({ name, partitions }: TopicState): readonly Stored[] =>
     partitions

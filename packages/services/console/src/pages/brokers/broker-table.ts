@@ -5,7 +5,7 @@ import { buildUrl } from '../page.ts'
 
 const DAY_MS = 86_400_000
 
-/** Brokers with what they lead, store and send. */
+/** Renders a table of brokers with their leader counts, disk usage and traffic. */
 export function brokerTable(
   brokers: readonly BrokerState[],
   { controller, takenMs }: ClusterSnapshot,
@@ -59,7 +59,7 @@ function renderDisk({ usedBytes, totalBytes, fullAtMs }: BrokerState, nowMs: num
   return html`${totalBytes !== null && shareBar(usedBytes / totalBytes, isUrgent ? 'e' : '')}${sizeText(usedBytes)}`
 }
 
-/** `3.8 GB/h`; a disk that empties has a minus. */
+/** Formats disk growth, such as `3.8 GB/h`. It is negative if usage is falling. */
 export function growthText({ growthBytesPerHour: growth }: BrokerState): string {
   if (growth === null) return ''
   return `${growth < 0 ? '−' : ''}${sizeText(Math.abs(growth))}/h`

@@ -9,7 +9,7 @@ import { describeEffect, parseThrottle, planPane } from './moves/plan-pane.ts'
 import { planFor, type Planning } from './moves/plans.ts'
 import { progressPart } from './moves/progress.ts'
 
-/** Up to this many partitions, a plan is cheap. For more, it is computed on request. */
+/** Up to this many partitions, the balancing plan is computed automatically. Larger clusters compute it on request. */
 const PLANNED_PARTITIONS = 2_000
 const WORKING_MS = 2_000
 
@@ -80,7 +80,7 @@ function isSmall({ topics }: ClusterSnapshot): boolean {
   return partitions <= PLANNED_PARTITIONS
 }
 
-/** What balancing would do, if that is known already. */
+/** Summarizes the balancing plan, if it has been computed. */
 function balanceLine(planning: Planning | null, { query }: PageRequest): Markup {
   const button = html`<a class="b" href="/brokers?change=balance">Balance…</a>`
   if (planning?.state !== 'made')

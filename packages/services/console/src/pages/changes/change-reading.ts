@@ -5,7 +5,7 @@ import { type Change, type ChangeRecord, readChangeRecords } from '@millrace/ope
 /** An entry of the audit log. */
 export interface ChangeRow {
   readonly atMs: number
-  /** Null if the user did not log in. */
+  /** The user who made the change, or null if they did not log in. */
   readonly user: string | null
   readonly host: string
   readonly clientId: string | null
@@ -13,21 +13,24 @@ export interface ChangeRow {
 }
 
 export interface ReadChanges {
-  /** The newest first. */
+  /** The changes, newest first. */
   readonly changes: readonly ChangeRow[]
   readonly hasEarlier: boolean
-  /** By partition: the offsets at which the earlier ones end. */
+  /** For each partition, the end offset of the next page of older changes. */
   readonly earlierEnds?: readonly number[]
-  /** Records that no node has written. */
+  /** The number of records that are not valid audit log entries. */
   readonly unreadable: number
 }
 
 export interface ReadOptions {
   /** How many of the newest records are read. */
   readonly max: number
-  /** Only older ones; null for all. */
+  /** Only changes before this time are read. Null reads all of them. */
   readonly beforeMs: number | null
-  /** `earlierEnds` of a page before, instead of `beforeMs`: many changes can have one time, and clocks can be wrong. */
+  /**
+   * The `earlierEnds` of the previous page. Paging uses offsets rather than `beforeMs`, because changes can share a
+   * timestamp and clocks can be wrong.
+   */
   readonly ends?: readonly number[] | undefined
   readonly signal: AbortSignal
 }

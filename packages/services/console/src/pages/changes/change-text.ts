@@ -3,23 +3,23 @@ import type { Subject } from '@millrace/diagnostics'
 import type { Change } from '@millrace/operations'
 import type { ChangeRow } from './change-reading.ts'
 
-/** More are in the data of the page. */
+/** The maximum number of details shown per change. The page's JSON has them all. */
 const MAX_DETAILS = 4
 
-/** What a user did, as the rest of a sentence that begins with the name: `deleted topic order-events`. */
+/** Describes a change as a phrase that follows the user's name, such as `deleted topic order-events`. */
 export function changeText(change: Change): string {
   const { type, action } = change
   const text = TEXTS[`${type} ${action}`]?.(change)
   return text ?? `${action} ${type} ${change.name}${formatDetails(change)}`
 }
 
-/** Who made the change. Without authentication, only the client id and host identify it. */
+/** Returns who made a change: the user, or the client ID and host if there was no authentication. */
 export function whoText({ user, clientId, host }: ChangeRow): string {
   if (user !== null && user !== 'ANONYMOUS') return user
   return clientId === null ? host : `${clientId} at ${host}`
 }
 
-/** What the change is about, if it has a page. */
+/** Returns the changed resource, if the console has a page for it. */
 export function subjectOf({ type, name }: Change): Subject | null {
   return type === 'topic' || type === 'group' || type === 'broker' || type === 'user' ? { type, name } : null
 }
@@ -66,19 +66,19 @@ const TEXTS: Readonly<Record<string, Text>> = {
   'transaction abort': (one) => `aborted a transaction of ${one.name}`,
 }
 
-/** Why automatic balancing moved the first of the partitions. */
+/** Formats the reason that automatic balancing gave for moving the first partition. */
 function formatReason({ partitions: [first] = [] }: Change): string {
   return typeof first?.reason === 'string' ? `: ${first.reason}` : ''
 }
 
-/** Quotas have the parts of their entity as their name: `user=ann,client-id=<default>`. */
+/** Formats a quota's entity, which the audit log stores as a name like `user=ann,client-id=<default>`. */
 function formatEntity({ name }: Change): string {
   return name
     .replaceAll('=<default>', ' without a quota of its own')
     .replaceAll(/(^|,)(user|client-id|ip)=/g, (_, before, kind) => `${before === '' ? '' : ' with '}${kind} `)
 }
 
-/** `: compression.type zstd → uncompressed`. */
+/** Formats the changed settings as a suffix, such as `: compression.type zstd → uncompressed`. */
 function formatDetails({ settings = [], action }: Change): string {
   const texts = settings.slice(0, MAX_DETAILS).map(({ name, from, to, isHidden }) => {
     if (isHidden === true) return `${name} (secret)`
@@ -88,7 +88,7 @@ function formatDetails({ settings = [], action }: Change): string {
   return texts.length === 0 ? '' : `: ${texts.join(', ')}${rest > 0 ? ` and ${rest} more` : ''}`
 }
 
-/** `: orders 9 from 48,211,906 to 48,211,907`. */
+/** Formats the changed offsets as a suffix, such as `: orders 9 from 48,211,906 to 48,211,907`. */
 function formatPartitions({ partitions = [] }: Change): string {
   const [first] = partitions
   if (first === undefined || partitions.length > 1) return ''
@@ -97,7 +97,7 @@ function formatPartitions({ partitions = [] }: Change): string {
   return `: ${first.topic ?? ''} ${first.partition} from offset ${String(first.from ?? 'none')} to ${String(first.to ?? 'none')}`
 }
 
-/** ACLs have the type and name of the resource as their name: `topic:orders`. */
+/** Describes an ACL change. The change's name holds the resource type and name, as in `topic:orders`. */
 function aclText(one: Change, side: 'from' | 'to'): string {
   const of = (name: string): string => settingOf(one, name)[side] ?? ''
   const who = of('principal').replace(/^User:/, '')

@@ -33,7 +33,6 @@ export const changesPage: Page = {
   },
 }
 
-/** The page for what was read. */
 export function buildView(read: ReadChanges | { readonly why: string }, request: PageRequest): PageView {
   if ('why' in read)
     return {
@@ -94,7 +93,7 @@ function filterForm(query: PageRequest['query']): Markup {
   </form>`
 }
 
-/** Also for the overview, which shows the newest ones under a caption. */
+/** Renders a table of changes. The overview also uses it for the newest changes. */
 export function changesTable(
   changes: readonly ChangeRow[],
   { nowMs }: Pick<PageRequest, 'nowMs'>,
@@ -128,7 +127,7 @@ function earlierPart(
   query: PageRequest['query'],
 ): Markup {
   const last = changes.at(-1)
-  // The time is for the form. Others may have the same one.
+  // `before` only fills in the form. It is 1 ms later, because other changes may have the same timestamp.
   const before = last === undefined ? '' : new Date(last.atMs + 1).toISOString().replace('T', ' ').replace('Z', '')
   return html`<p class="foot">
     ${countText(found.length)} of ${pluralize(changes.length, 'change')}

@@ -35,13 +35,12 @@ export const clientsPage: Page = {
 }
 
 export interface ClientsState {
-  /** Null if the nodes do not report it. */
+  /** The client traffic, or null if the nodes do not report it. */
   readonly traffic: Traffic | null
-  /** They need one more permission than the rest of the page. */
+  /** The quotas, which require one more permission than the rest of the page. */
   readonly quotas: ReadResult<ClientQuotas>
 }
 
-/** The page for what was read. */
 export function buildView({ traffic, quotas }: ClientsState, request: PageRequest): PageView {
   const { query } = request
   const sort = parseChoice(SORTED, query['sort'])
@@ -75,7 +74,7 @@ function renderHeading(traffic: Traffic | null): string {
   return `${clientName(busiest)} has the highest throughput.`
 }
 
-/** Nodes aggregate low-traffic clients, without names. */
+/** Returns a client's display name. Nodes aggregate low-traffic clients into an entry without a name. */
 export function clientName({ clientId, user }: ClientTraffic): string {
   return clientId !== '' ? clientId : user !== '' ? `A client of ${user}` : 'Other clients'
 }

@@ -16,7 +16,7 @@ const FIELDS = [
 ] as const
 
 type Quotas = ClientQuotas['quotas']
-/** Null removes a limit. */
+/** The limits to change. A null value removes its limit. */
 type Difference = Readonly<Record<string, number | null>>
 
 /** How the form and its URL name an entity. */
@@ -31,7 +31,7 @@ export function typedEntity({ user, clientId }: QuotaEntity): { readonly user?: 
 export function quotaPanel(all: readonly ClientQuotas[], { query, visitor }: PageRequest): Markup {
   const entity = parseEntity(query)
   const now = all.find((one) => isSame(one.entity, entity))?.quotas ?? {}
-  // The form sends no empty fields. Until it was sent, it has the present limits.
+  // Empty fields are not submitted, so `set` marks a submitted form. Until then, it shows the current limits.
   const wanted = query['set'] === '1' ? typedQuotas(query) : null
   const difference = wanted === null ? {} : diffQuotas(now, wanted)
   const isWhole = Object.keys(entity).length > 0 && Object.keys(difference).length > 0
@@ -99,13 +99,13 @@ function parseEntity({ user = '', client = '' }: PageRequest['query']): QuotaEnt
 }
 
 function typedQuotas(query: PageRequest['query']): Quotas {
-  // 1.001 MB are 1,001,000 bytes, and not 1,000,999.9999999999.
+  // Round away floating-point error, so that 1.001 MB is 1,001,000 bytes and not 1,000,999.9999999999.
   const exact = (value: number): number => Number(value.toPrecision(15))
   const typed = FIELDS.map(({ name, field, size }) => [name, exact(Number(query[field] ?? 0) * size)] as const)
   return Object.fromEntries(typed.filter(([, value]) => value > 0))
 }
 
-/** Of the limits that the form knows. Others stay as they are. */
+/** Returns the changed limits. Limits that the form has no field for are left alone. */
 function diffQuotas(now: Quotas, wanted: Quotas): Difference {
   const changed = FIELDS.filter(({ name }) => now[name] !== wanted[name])
   return Object.fromEntries(changed.map(({ name }) => [name, wanted[name] ?? null]))
@@ -152,7 +152,7 @@ interface QuotaForm {
   readonly difference: Difference
 }
 
-/** The client checks the values. */
+/** Parses the form's JSON fields. Validating their values is left to the client. */
 function formValues(form: PageRequest['query']): QuotaForm {
   try {
     const [entity, seen, difference] = [form['entity'], form['seen'], form['difference']].map(
@@ -161,7 +161,7 @@ function formValues(form: PageRequest['query']): QuotaForm {
     if (entity instanceof Object && seen instanceof Object && difference instanceof Object)
       return { entity, seen, difference } as QuotaForm
   } catch {
-    // The message below says it.
+    // Fall through to the error below.
   }
   throw new PageError(400, 'The form has no quota.', 'Reload the Clients page.')
 }

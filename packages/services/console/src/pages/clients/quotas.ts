@@ -11,13 +11,13 @@ export const LIMITS = {
 } as const
 export type Limit = keyof typeof LIMITS
 
-/** `10 MB/s`, `50 % of a thread`, `3/s`. */
+/** Formats a limit, such as `10 MB/s`, `50 % of a thread` or `3/s`. */
 export function limitText(name: string, value: number): string {
   if (name === 'producer_byte_rate' || name === 'consumer_byte_rate') return speedText(value)
   return name === 'request_percentage' ? `${value} % of a thread` : `${value}/s`
 }
 
-/** `writes at most 10 MB/s, reads at most 5 MB/s`. */
+/** Describes all limits of a quota in one phrase. */
 export function quotaText(quotas: ClientQuotas['quotas']): string {
   const parts = Object.entries(quotas).map(([name, value]) => {
     const words = Object.hasOwn(LIMITS, name) ? LIMITS[name as Limit] : `${name}:`
@@ -26,7 +26,7 @@ export function quotaText(quotas: ClientQuotas['quotas']): string {
   return parts.length === 0 ? 'no limit' : parts.join(', ')
 }
 
-/** `user ann with client notebook-7`. */
+/** Describes a quota entity, such as `user ann with client notebook-7`. */
 export function entityText({ user, clientId, ip }: QuotaEntity): string {
   const part = (what: string, name: string | null | undefined): string[] =>
     name === undefined ? [] : [name === null ? `every other ${what}` : `${what} ${name}`]

@@ -5,35 +5,35 @@ import type { ConsoleCluster } from '../../cluster.ts'
 const PREFIX = 'millrace_traffic_client'
 /** The window over which rates are computed. */
 const SPAN_MS = 600_000
-/** Between two readings that are kept for comparison. Each has all clients of all nodes. */
+/** The minimum spacing of retained readings. Few are kept, because each holds every client of every node. */
 const KEPT_MS = SPAN_MS / 10
 /** The min interval between readings, however many users view the page. */
 const PAUSE_MS = 5_000
-/** Between the first two, without which there are no rates. */
+/** The short interval between the first two readings, both of which are needed to compute rates. */
 const FIRST_PAUSE_MS = 2_000
-/** How often a newly started console tries to get them. */
+/** How many attempts a newly started console makes to take its first readings. */
 const FIRST_TRIES = 60
 const TRY_MS = 500
-/** A page waits no longer for nodes with many metrics. The next refresh shows them. */
+/** How long a page waits for the nodes' metrics. Slower results appear with the next refresh. */
 const MAX_WAIT_MS = 400
-/** Reading takes at most the reciprocal of this as its share of the time. */
+/** The pause after a reading is at least this many times its duration, which bounds the load. */
 const REST = 10
 /** How many nodes are queried concurrently. */
 const CONCURRENCY = 8
 
-/** What a client has done since some time. Bytes are those of records. */
+/** A client's counters over some period. Byte counts include only records. */
 export interface ClientCounts {
   written: number
   read: number
   requests: number
   /** The time that nodes spent on produce and fetch requests. */
   busySeconds: number
-  /** The requests of that time. */
+  /** The number of requests that `busySeconds` covers. */
   timed: number
   throttledSeconds: number
 }
 
-/** A client id of a user. Both names are empty for the clients that nodes aggregate. */
+/** The traffic of one user and client ID. Both names are empty for the aggregate of low-traffic clients. */
 export interface ClientTraffic extends ClientCounts {
   readonly user: string
   readonly clientId: string
@@ -84,7 +84,7 @@ export async function startCounting(
   }
 }
 
-/** Compares what the nodes have counted with what they had counted before. */
+/** Computes recent traffic from successive readings of the nodes' counters. */
 export class TrafficMeter {
   private readonly endpoints: NodeEndpoints
   private readonly nowMs: () => number
@@ -123,7 +123,7 @@ export class TrafficMeter {
     while ((this.readings[1]?.atMs ?? Infinity) <= atMs - SPAN_MS) this.readings.shift()
   }
 
-  /** Whether later readings may be compared with the last one. */
+  /** Whether the last reading must be kept as a baseline for later ones. */
   private needsLast(): boolean {
     const [before, last] = this.readings.slice(-2)
     if (before === undefined || last === undefined) return true
@@ -135,7 +135,7 @@ export class TrafficMeter {
     if (first === undefined || last === undefined) return { spanMs: 0, clients: [], silent: [] }
     const sums = new Map<string, ClientTraffic>()
     for (const [node, counts] of last.nodes) {
-      // A node that did not respond at first has still been counting.
+      // Use each node's own first reading as its baseline, since it may have missed the earliest readings.
       const before = first === last ? undefined : this.readings.find(({ nodes }) => nodes.has(node))?.nodes.get(node)
       for (const [key, now] of counts) {
         const sum = sums.get(key) ?? emptyTraffic(now)
@@ -149,7 +149,10 @@ export class TrafficMeter {
 
 const FIELDS = ['written', 'read', 'requests', 'busySeconds', 'timed', 'throttledSeconds'] as const
 
-/** The counters start from 0 on a node that restarted, or that had aggregated the client with others. */
+/**
+ * Adds the growth of a client's counters to `sum`. Counters start from 0 again if the node restarted or had aggregated
+ * the client with others.
+ */
 function addDifference(sum: ClientTraffic, now: ClientTraffic, before: ClientTraffic | undefined): void {
   const isReset = before === undefined || before.requests > now.requests
   for (const field of FIELDS) sum[field] += now[field] - (isReset ? 0 : before[field])

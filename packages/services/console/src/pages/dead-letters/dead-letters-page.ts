@@ -20,7 +20,6 @@ const REFRESH_MS = 10_000
 /** The dead letters of a topic by cause, the records of one cause, and a pane that sends them back. */
 export const deadLettersPage: Page = { path: '/dead-letters/:topic', menuItem: 'dead-letters', show: view }
 
-/** What was read about the chosen cause. */
 interface Chosen {
   readonly source: Source
   readonly cause: DeadLetterCause
@@ -32,7 +31,7 @@ interface Chosen {
 
 async function view(request: PageRequest): Promise<PageView> {
   const { name } = await resolveTopic(request)
-  // The snapshot may still have a deleted topic of the same name.
+  // Describe the topic directly, because the snapshot may still have a deleted topic with the same name.
   const { topicId, partitions } = await request.visitor.client.admin.describeTopic(name)
   const run = findRun(request, topicId)
   const source = { name, topicId, partitions: partitions.length, sentMs: run?.endedMs ?? null }
@@ -60,7 +59,7 @@ async function view(request: PageRequest): Promise<PageView> {
       run: runData(run),
       ...(chosen && chosenData(chosen)),
     },
-    // A preview must stay as the user saw it.
+    // Do not refresh a dry run's preview, which must stay as the user saw it.
     refreshMs: isRunning ? RUNNING_MS : chosen?.dryRun ? Infinity : REFRESH_MS,
   }
 }
@@ -79,7 +78,7 @@ async function readChosen(request: PageRequest, source: Source, { causes }: Dead
   return { source, cause, records, open, opened, dryRun: dryRun?.selection.cause === cause.id ? dryRun : null }
 }
 
-/** Stands in for a scan that has no result. */
+/** Renders the progress or error of a scan that has no result. */
 function pending(job: DeadLetterJob<unknown>, request: PageRequest): Markup {
   if (job.error !== null) return html`<div class="gap">${problemNote(job.error, 'read', request)}</div>`
   return html`<p class="gap" role="status">Reading dead letters. ${renderProgress(job)}</p>`

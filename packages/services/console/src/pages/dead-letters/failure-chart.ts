@@ -9,7 +9,10 @@ const STEPS = [
   { unit: 'day', minutes: 1_440 },
 ] as const
 
-/** Dead letters over the last 60 minutes, hours or days: the shortest of these spans that has any. Null if none has. */
+/**
+ * Charts the dead letters of the last 60 minutes, hours or days, using the shortest span that contains any. Returns
+ * null if all are empty.
+ */
 export function failureChart(perMinute: ReadonlyMap<number, number>, nowMs: number): Markup | null {
   for (const { unit, minutes } of STEPS) {
     const stepMs = minutes * MINUTE_MS

@@ -11,11 +11,11 @@ export type Call<T> = (options: Pick<DeadLetterOptions, 'signal' | 'onProgress'>
 /** Runs a call in the background, and keeps its progress and its outcome. */
 export class DeadLetterJob<T> implements Job {
   readonly startedMs = Date.now()
-  /** Null while it runs. */
+  /** When the job ended, or null while it is running. */
   endedMs: number | null = null
   progress: DeadLetterProgress = { read: 0, total: 0, sent: 0 }
   result: T | null = null
-  /** Why it failed; null if it did not, or if it was stopped. */
+  /** The error with which the job failed, or null. Being stopped is not a failure. */
   error: unknown = null
   readonly ended: Promise<void>
   /** Durations use the monotonic clock, because the wall clock can jump. */
@@ -31,12 +31,11 @@ export class DeadLetterJob<T> implements Job {
     return this.endedMs === null
   }
 
-  /** How long it ran, or has been running. */
   get tookMs(): number {
     return (this.endedAt ?? performance.now()) - this.startedAt
   }
 
-  /** The time since it ended; 0 while it runs. */
+  /** The time since the job ended, or 0 while it is running. */
   get ageMs(): number {
     return this.endedAt === null ? 0 : performance.now() - this.endedAt
   }
@@ -45,7 +44,7 @@ export class DeadLetterJob<T> implements Job {
     this.stopping.abort()
   }
 
-  /** Resolves when the job has ended, or has turned out to be a long one. */
+  /** Waits until the job ends or has been running for `WAIT_MS`. */
   async awaitBriefly(): Promise<void> {
     const leftMs = WAIT_MS - this.tookMs
     if (leftMs > 0) await Promise.race([this.ended, sleep(leftMs, undefined, { ref: false })])

@@ -11,7 +11,7 @@ import { errorText, STATES, writerText } from './tables.ts'
 const MAX_ERROR = 2_000
 const MAX_STACK = 8_000
 
-/** Null if there is no dead letter at this position. */
+/** Reads the dead letter at a position, or returns null if there is none. */
 export async function readLetter(
   { visitor, signal }: PageRequest,
   topic: string,
@@ -46,7 +46,7 @@ export function letterPart(letter: DeadLetter | null, request: PageRequest): Mar
     </p>`
 }
 
-/** Headers can name anything, so only a topic that the user can see becomes a link. */
+/** Renders a dead letter's origin. Headers are untrusted, so it links only to a topic that the user can see. */
 function renderOrigin(
   { origin, originPartition: partition, originOffset: offset }: DeadLetter,
   { snapshot }: PageRequest,

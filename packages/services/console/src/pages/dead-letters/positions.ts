@@ -1,7 +1,7 @@
 import type { DeadLetterPosition } from '@millrace/client'
 import { PageError } from '../page.ts'
 
-/** `3:1207`, as URLs, forms and commands write a position. */
+/** Formats a position for URLs, forms and commands, such as `3:1207`. */
 export function positionText({ partition, offset }: DeadLetterPosition): string {
   return `${partition}:${offset}`
 }

@@ -6,17 +6,17 @@ import { type PageRequest, PageError } from '../page.ts'
 import { type Call, DeadLetterJob } from './job.ts'
 import { userRegistry } from '../schemas/user-schemas.ts'
 
-/** The page reads this many offsets of a topic, divided among the ends of its partitions. */
+/** The page reads at most this many of a topic's newest offsets, divided among its partitions. */
 const MAX_OFFSETS = 100_000
 const MAX_ROWS = 100
-/** Rows stay in memory, so a larger record has no preview. */
+/** Records larger than this have no preview, because rows are kept in memory. */
 const MAX_ROW_BYTES = 8_192
 const MAX_TOPIC_LENGTH = 249
 const FRESH_MS = 10_000
 /** After a slow scan, the next one waits this many times as long, so that an open tab costs the cluster little. */
 const PAUSE = 10
 
-/** The topic of a page. */
+/** The dead letter topic that a page shows. */
 export interface Source {
   readonly name: string
   readonly topicId: string
@@ -38,7 +38,7 @@ export interface Sample {
   readonly perMinute: ReadonlyMap<number, number>
 }
 
-/** A cached read. While it is repeated, the previous result stays. */
+/** A cached background read. The previous result stays visible while it is refreshed. */
 export class Scan<T> implements Job {
   job: DeadLetterJob<T>
   private previous: DeadLetterJob<T> | null = null
@@ -143,7 +143,10 @@ function newestRows(rows: readonly KeptRow[]): KeptRow[] {
   return rows.toSorted((a, b) => b.timestamp - a.timestamp || b.offset - a.offset).slice(0, MAX_ROWS)
 }
 
-/** Until it is decoded, a row has the topic of its origin, whose subjects have its schemas. */
+/**
+ * Converts a dead letter to a row. It uses the origin topic until it is decoded, because its schemas are registered
+ * under that topic's subjects.
+ */
 function toRow({ topic, origin, partition, offset, timestamp, key, value, headers, state }: DeadLetter): KeptRow {
   const owner = origin !== null && origin.length <= MAX_TOPIC_LENGTH ? origin : topic
   const schemaHeaders = headers.filter((one) => one.key === SCHEMA_HEADERS.key || one.key === SCHEMA_HEADERS.value)

@@ -20,7 +20,7 @@ import type { Source } from './scans.ts'
 import type { Selection, SendBackJob } from './send-back.ts'
 
 const MAX_GROUPS = 20
-/** A longer origin is no topic name. */
+/** The maximum length of a topic name. Longer origins are truncated. */
 export const MAX_NAME = 249
 const MAX_PROBLEM = 1_000
 
@@ -39,7 +39,8 @@ export function choices({ name: topic, topicId }: Source, { cause, opened, isCom
       These records cannot be sent back, because their headers name no origin topic. For a connector, set
       <code>errors.deadletterqueue.context.headers.enable=true</code>.
     </p>`
-  // Leaves out what fails after the user has seen the page. Offsets that were not read can have any timestamp.
+  // Exclude records that fail after the user has seen the page. This needs a complete scan, since unread records can
+  // have any timestamp.
   const until = !isComplete || lastTimestamp < 0 || isoTime(lastTimestamp + 1) === null ? undefined : lastTimestamp + 1
   const form = (selection: Partial<Selection>, text: string): Markup =>
     dryRunForm({ topic, topicId }, { origin, cause: id, ...selection }, text)
@@ -158,7 +159,7 @@ export function runNote(job: SendBackJob): Markup {
   if (result !== null)
     return html`<p class="note below" role="status">Sent ${sent} at ${timeText(job.endedMs ?? 0)} UTC.</p>
       ${rejection(job)}`
-  // A transaction may have committed after the last progress report.
+  // Say "at least", because a transaction may have committed after the last progress report.
   return html`<p class="note below ${error !== null && 'err'}" role="alert">
     The run ${error === null ? 'was stopped' : 'failed'} after sending at least ${sent}.
     ${error !== null && problemText(error)} Another run sends only the remaining records.

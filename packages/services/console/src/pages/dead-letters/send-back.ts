@@ -14,7 +14,7 @@ const VALID_MS = 600_000
 const MAX_RUNNING = 4
 const MAX_ENDED = 100
 
-/** The dead letters that a run is about. */
+/** The dead letters that a run sends back. */
 export interface Selection extends Pick<SendBackOptions, 'origin' | 'until' | 'at' | 'except'> {
   readonly cause: string
 }
@@ -54,7 +54,7 @@ const dryRuns = new VisitorJobs<SendBackJob>({
   keptMs: VALID_MS,
 })
 
-/** Real runs outlive their page and their session, so they belong to the console. */
+/** Real runs are stored per console rather than per user session, because they outlive the session. */
 const runs = new WeakMap<ConsoleCluster, readonly SendBackJob[]>()
 
 /** The user's dry run on this topic with this id; null if it has expired. */
@@ -87,7 +87,9 @@ const startDryRun: Change = {
   },
 }
 
-/** Takes the selection and the end offsets from the dry run, so that nothing is sent without a preview. */
+/**
+ * Sends dead letters back. It reuses the dry run's selection and end offsets, so that only previewed records are sent.
+ */
 const sendBack: Change = {
   path: '/dead-letters/:topic/send-back',
   make: async (request) => {
@@ -122,7 +124,6 @@ const stop: Change = {
   },
 }
 
-/** What users can do with dead letters. */
 export const DEAD_LETTER_CHANGES: readonly Change[] = [startDryRun, sendBack, stop]
 
 function parseSelection({

@@ -10,7 +10,10 @@ import { getOrStart, type Scan, SCAN_LIMITS } from './scans.ts'
 import { findRun } from './send-back.ts'
 import { findTopics } from './topics-page.ts'
 
-/** These pages stay open for hours, so they read less than the page of a dead letter topic, and less often. */
+/**
+ * Summaries appear on pages that stay open for hours, so they scan fewer records than the dead letter page, and less
+ * often.
+ */
 const MAX_OFFSETS = 10_000
 const MAX_TOPICS = 10
 const FRESH_MS = 30_000
@@ -18,19 +21,21 @@ const FRESH_MS = 30_000
 export interface DeadLetterSummary {
   readonly topic: string
   readonly total: number
-  /** Those that can be sent back. */
+  /** The number of dead letters that can be sent back. */
   readonly waiting: number
-  /** The topic may have more than were counted. */
+  /** Whether the topic may have more dead letters than were counted. */
   readonly isPartial: boolean
-  /** Why the counts are unknown; normally null. */
+  /** The reason why counting failed, or null. */
   readonly problem: string | null
 }
 
 const scans = new VisitorJobs<Scan<readonly DeadLetterSummary[]>>(SCAN_LIMITS)
 
 /**
- * Counts the dead letters in the known dead letter topics, with the user's own client. With `group` it counts only those of the group, also in the
- * topic that the group names. Null until there is a result.
+ * Counts the dead letters in all known dead letter topics, with the user's own client. Returns null until the scan has
+ * a result.
+ *
+ * With `group`, it counts only that group's dead letters, and also scans the group's own dead letter topic.
  */
 export async function summarize(
   request: PageRequest,
@@ -62,7 +67,7 @@ async function scanTopics(
     return summaries
   }
   const key = [group, ...topics.map(({ name, id }) => `${name} ${id} ${findRun(request, id)?.endedMs}`).toSorted()]
-  // While too many scans run, the next refresh of the page tries again.
+  // Starting a scan fails if too many are running. The next page refresh tries again.
   const scan = await getOrStart(scans, request, { key, call, freshMs: FRESH_MS }).catch(() => null)
   return scan?.shown.result ?? null
 }
@@ -86,7 +91,7 @@ export function deadLettersLink(topic: string): Markup {
   return html`<a href="${buildUrl(['dead-letters', topic])}">${topic}</a>`
 }
 
-/** The overview's line; empty if no dead letter is waiting. */
+/** Renders the overview's note about waiting dead letters, or nothing if there are none. */
 export function waitingNote(summaries: readonly DeadLetterSummary[]): Markup {
   const unknown = uncountedText(summaries)
   const counts = summaries

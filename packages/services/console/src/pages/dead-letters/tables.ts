@@ -32,12 +32,12 @@ const WRITERS: Readonly<Record<NonNullable<DeadLetterFailure['writer']>, string>
   spring: 'Spring consumer',
 }
 
-/** `consumer group billing`. */
+/** Describes what wrote a dead letter, such as `consumer group billing`. */
 export function writerText({ writer, failedIn }: Pick<DeadLetterFailure, 'writer' | 'failedIn'>): string {
   return writer === null ? 'unknown' : `${WRITERS[writer]} ${beginning(failedIn ?? '', MAX_WRITER)}`.trim()
 }
 
-/** `TypeError: price is not a number`. */
+/** Formats a dead letter's error, such as `TypeError: price is not a number`. */
 export function errorText({ error, message }: Pick<DeadLetterFailure, 'error' | 'message'>, max = MAX_CAUSE): string {
   // A Java class is shown without its package.
   const name = error?.slice(error.lastIndexOf('.') + 1)

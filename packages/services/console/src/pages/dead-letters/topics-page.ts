@@ -4,7 +4,10 @@ import { buildUrl, type Page, type PageRequest, type PageView } from '../page.ts
 import { connectorsFor } from '../pipeline/connectors.ts'
 import { countRecords } from '../topic/record-count.ts'
 
-/** `orders.dead`, `dlq.billing`, `orders-dlt`, `ordersDLQ`, `deadletter-queue`, `__undeliverable.orders`, but not `deadlines`. */
+/**
+ * Matches typical names of dead letter topics: `orders.dead`, `dlq.billing`, `orders-dlt`, `ordersDLQ`,
+ * `deadletter-queue` and `__undeliverable.orders`, but not `deadlines`.
+ */
 const USUAL_NAME = /(?:^|[._-])(?:dead|dlt)(?:$|[._-])|dlq|dead-?letter|^__undeliverable\./i
 
 interface Row {
@@ -42,7 +45,7 @@ async function view(request: PageRequest): Promise<PageView> {
   }
 }
 
-/** The largest first. */
+/** Returns the dead letter topics, largest first. */
 export async function findTopics(request: PageRequest): Promise<readonly Row[]> {
   const writers = Map.groupBy(await connectorsFor(request), ({ connector }) => connector.deadLetters)
   return [...request.snapshot.topics.values()]

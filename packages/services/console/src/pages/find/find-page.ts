@@ -6,7 +6,7 @@ import { type FoundSetting, settingsWith } from './settings.ts'
 
 const ROWS = 100
 
-/** Finds topics, groups, brokers and settings by their names. The only thing with exactly the name is opened at once. */
+/** Finds topics, groups, brokers and settings by name. A unique exact match opens directly. */
 export const findPage: Page = { path: '/find', menuItem: null, show: view }
 
 async function view(request: PageRequest): Promise<PageView> {

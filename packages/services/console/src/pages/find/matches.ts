@@ -2,18 +2,17 @@ import { nearestName } from '@millrace/base'
 import type { ClusterSnapshot } from '@millrace/diagnostics'
 import { buildUrl } from '../page.ts'
 
-/** Something that a user may look for. */
 export interface Match {
   readonly kind: 'Topic' | 'Group' | 'Broker'
   readonly name: string
   readonly address: string
 }
 
-/** How well a name fits, the best first. */
+/** The ways in which a name can match the search text, best first. */
 const FITS = [
   (name: string, wanted: string): boolean => name === wanted,
   (name: string, wanted: string): boolean => name.startsWith(wanted),
-  // At the beginning of a word.
+  // The text matches the start of a word in the name.
   (name: string, wanted: string): boolean => WORD_STARTS.some((sign) => name.includes(`${sign}${wanted}`)),
   (name: string, wanted: string): boolean => name.includes(wanted),
 ] as const
@@ -21,11 +20,11 @@ const WORD_STARTS = ['-', '_', '.']
 
 export interface Found {
   readonly matches: readonly Match[]
-  /** Whether nothing has the text, so that this is only similar. */
+  /** True if no name contains the search text, so the matches are only similar names. */
   readonly isSimilar: boolean
 }
 
-/** The topics, groups and brokers with a text in their names, those that fit best first. */
+/** Returns the topics, groups and brokers whose names contain the text, best match first. */
 export function findMatches(snapshot: ClusterSnapshot, text: string): Found {
   const wanted = text.trim().toLowerCase()
   const all = allCandidates(snapshot)
@@ -41,7 +40,7 @@ export function findMatches(snapshot: ClusterSnapshot, text: string): Found {
   return { matches: all.filter(({ name }) => name === similar), isSimilar: true }
 }
 
-/** The only thing with exactly this name. */
+/** Returns the match with exactly this name, or null if there are none or several. */
 export function exactMatch({ matches, isSimilar }: Found, text: string): Match | null {
   const exact = isSimilar ? [] : matches.filter(({ name }) => name === text.trim())
   return exact.length === 1 ? (exact[0] as Match) : null
@@ -49,7 +48,7 @@ export function exactMatch({ matches, isSimilar }: Found, text: string): Match |
 
 function matchRank({ kind, name }: Match, wanted: string): number {
   const lower = name.toLowerCase()
-  // `3`, `broker 3` and the name of the machine.
+  // A broker can be found as `3`, as `broker 3` or by its host name.
   if (kind === 'Broker' && wanted === lower.split(',')[0]) return 0
   return FITS.findIndex((fits) => fits(lower, wanted))
 }

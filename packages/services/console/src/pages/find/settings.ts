@@ -5,21 +5,24 @@ import type { PageRequest } from '../page.ts'
 const MAX_SETTINGS = 20
 const MAX_TOPICS = 5
 
-/** A setting whose name has the text that a user looks for. */
+/** A setting whose name contains the search text. */
 export interface FoundSetting {
   readonly name: string
-  /** Of the brokers; null if it is a setting of topics. */
+  /** The value that the brokers use, or null for a topic setting. */
   readonly value: string | null
   readonly documentation: string | null
-  /** Topics with a value of their own. */
+  /** The topics that override the setting. */
   readonly topics: readonly { readonly name: string; readonly value: string }[]
   readonly topicCount: number
 }
 
-/** Settings of brokers and topics by a part of their names. Users who may not see those of brokers find those that topics have. */
+/**
+ * Finds broker and topic settings whose names contain the text. Users who may not read broker settings find only topic
+ * settings.
+ */
 export async function settingsWith(text: string, { snapshot, visitor }: PageRequest): Promise<readonly FoundSetting[]> {
   const wanted = text.trim().toLowerCase()
-  // If no setting name matches, no broker is queried.
+  // Do not query a broker if the text cannot be part of a setting name.
   if (!/^[a-z][a-z.]{2,}$/.test(wanted)) return []
   const broker = snapshot.brokers.find(({ isRunning }) => isRunning)
   const ofBroker = broker === undefined ? [] : await readSettings(visitor.client.admin.brokerConfigs(broker.id))
@@ -42,7 +45,7 @@ export async function settingsWith(text: string, { snapshot, visitor }: PageRequ
     })
 }
 
-/** Empty if the user may not see them, or if the broker does not respond. */
+/** Returns a broker's settings, or an empty list if access is denied or the broker does not respond. */
 function readSettings(asked: Promise<readonly ConfigEntry[]>): Promise<readonly ConfigEntry[]> {
   return asked.catch((error: unknown) => {
     if (isFailure(error)) return []

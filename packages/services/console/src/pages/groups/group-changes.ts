@@ -49,7 +49,7 @@ export const deleteGroup: Change = {
   },
 }
 
-/** A fixed-size digest of the committed offsets, for a form. */
+/** Hashes the committed offsets, so that a form can detect whether they have changed. */
 export function offsetsDigest(partitions: readonly Pick<PartitionLag, 'topic' | 'partition' | 'offset'>[]): string {
   const topicPartitions = partitions.flatMap((one) =>
     one.offset === null ? [] : `${partitionLabel(one)}:${one.offset}`,
@@ -57,7 +57,10 @@ export function offsetsDigest(partitions: readonly Pick<PartitionLag, 'topic' | 
   return createHash('sha256').update(topicPartitions.toSorted().join()).digest('hex')
 }
 
-/** The offsets must still refer to the same records. From a deleted offset, many consumers would reset to the end. */
+/**
+ * Rejects if a topic was recreated, or a target offset deleted, since the preview. Many consumers would jump to the end
+ * of the partition from a deleted offset.
+ */
 async function refuseOutdated(
   { visitor, form }: ChangeRequest,
   offsets: readonly (TopicPartition & { readonly offset: number })[],
@@ -78,7 +81,7 @@ async function refuseOutdated(
   }
 }
 
-/** The functions for the offsets of this kind of group. Refuses a group that has members. */
+/** Returns the admin API for this type of group. Rejects if the group has members. */
 async function offsetsOfEmpty({ visitor }: ChangeRequest, name: string): Promise<GroupAdmin | ShareGroupAdmin> {
   const { groups, shareGroups } = visitor.client.admin
   const [group] = await groups.describe([name])

@@ -10,7 +10,7 @@ const SECOND_MS = 1_000
 const MINUTE_MS = 60 * SECOND_MS
 const HOUR_MS = 60 * MINUTE_MS
 const DAY_MS = 24 * HOUR_MS
-/** The steps in which users count time. */
+/** Round durations for the grid lines of the time lag chart. */
 const STEPS_MS = [
   ...[1, 2, 5, 10, 20, 30].map((count) => count * SECOND_MS),
   ...[1, 2, 5, 10, 20, 30].map((count) => count * MINUTE_MS),
@@ -18,7 +18,7 @@ const STEPS_MS = [
 ]
 const PROBLEM_MS = 10 * MINUTE_MS
 
-/** How far the group was behind in the last hour, in time and in records, and when members timed out. */
+/** Charts the group's lag over the last hour, in time and in records, and marks member timeouts. */
 export function groupCharts(
   { name, rebalances }: Pick<GroupDetails, 'name' | 'rebalances'>,
   { history, snapshot }: Pick<PageRequest, 'history' | 'snapshot'>,
@@ -65,7 +65,7 @@ export function groupCharts(
     }`
 }
 
-/** Null if there are too few values for a line. */
+/** Returns the last known value, or null if there are too few values to draw a line. */
 function lastValue({ values }: Series): number | null {
   const known = Array.from(values).filter((value) => !Number.isNaN(value))
   return known.length < 2 ? null : (known.at(-1) ?? null)
@@ -75,13 +75,13 @@ function maxValue({ values }: Series): number {
   return Math.max(0, ...Array.from(values).filter((value) => !Number.isNaN(value)))
 }
 
-/** Two levels in a unit of time, such as 20 and 40 minutes. */
+/** Returns a scale with two grid lines at round durations, such as 20 and 40 minutes. */
 export function timeScale(maxMs: number): Scale {
   const step = STEPS_MS.find((one) => 2 * one >= maxMs) ?? Math.ceil(maxMs / 2 / DAY_MS) * DAY_MS
   return { top: 2 * step, levels: [step, 2 * step].map((value) => ({ value, text: durationText(value) })) }
 }
 
-/** Two levels of round numbers, such as 4,000 and 8,000. */
+/** Returns a scale with two grid lines at round numbers, such as 4,000 and 8,000. */
 export function countScale(max: number): Scale {
   const wanted = Math.max(1, max / 2)
   const size = 10 ** Math.floor(Math.log10(wanted))

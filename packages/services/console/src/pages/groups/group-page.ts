@@ -36,7 +36,8 @@ export const groupPage: Page = {
       return buildView({ ...details, retries }, await readReset(request, group), request)
     }
     const known = snapshot.groups.get(name)
-    // The group may have been deleted since the snapshot. Only of this type the client cannot know more.
+    // The client cannot describe streams groups, so show those from the snapshot. Any other group has been deleted
+    // since.
     if (known?.type === 'streams') return shortView(known, request)
     throw new PageError(
       404,
@@ -46,7 +47,10 @@ export const groupPage: Page = {
   },
 }
 
-/** The console reads the causes of rebalances with its own permissions, and their details can name topics that the user may not see. */
+/**
+ * Removes the details of rebalance causes. The console reads them with its own permissions, so they can name topics
+ * that the user may not see.
+ */
 function withoutCauseDetails(group: GroupDetails): GroupDetails {
   const rebalances = group.rebalances?.map((rebalance) => ({
     ...rebalance,
@@ -55,7 +59,6 @@ function withoutCauseDetails(group: GroupDetails): GroupDetails {
   return { ...group, rebalances: rebalances ?? null }
 }
 
-/** The page for what was read. */
 export function buildView(
   group: GroupDetails & { readonly share?: ShareDetails },
   rewind: OffsetReset,
@@ -97,7 +100,7 @@ export function buildView(
 function findDiagnosis({ snapshot, nowMs }: PageRequest, { name, retries }: GroupDetails): GroupDiagnosis {
   const state = snapshot.groups.get(name) ?? null
   const risk = state?.risk ?? null
-  // The page has read the retries itself, and its heading must have the same count.
+  // Use the retries that this page has read instead of the snapshot's, so that the heading shows the same count.
   const isAboutRetries = typeof retries === 'object' && (risk === null || risk.kind === 'retries-waiting')
   return { finding: isAboutRetries ? diagnoseRetries(retries, nowMs) : risk, state }
 }
@@ -120,7 +123,7 @@ function findStuck({ partitions }: GroupDetails, { finding }: GroupDiagnosis): S
 }
 
 function renderBar({ name, members, isShare }: GroupDetails, stuck: Stuck | null): Markup {
-  // A share group would get the finished records after it again.
+  // Skipping is not offered for share groups, because it would redeliver later records that are already finished.
   const skip =
     stuck !== null &&
     !isShare &&
@@ -158,7 +161,7 @@ function deletePanel(group: GroupDetails, { visitor }: PageRequest): Markup {
   )
 }
 
-/** Streams groups have requests of their own, which the client does not have. */
+/** A reduced page for streams groups, whose admin requests the client does not implement. */
 function shortView(state: GroupState, request: PageRequest): PageView {
   const { name, members } = state
   return {

@@ -3,24 +3,23 @@ import { ErrorCode } from '@millrace/base'
 import type { WaitingRetries } from '@millrace/client/internal'
 import type { GroupLag, GroupRebalances, NodeEndpoints, RebalanceCause } from '@millrace/diagnostics'
 
-/** What is known about a group now. */
 export interface GroupDetails {
   readonly name: string
-  /** Its members share partitions, and its offsets are those of its oldest unfinished records. */
+  /** Whether this is a share group. Its offsets then point to its oldest unfinished records. */
   readonly isShare: boolean
   readonly state: string
   readonly coordinator: Coordinator | null
   readonly members: readonly GroupMember[]
-  /** Sorted by topic and partition. */
+  /** The group's partitions, sorted by topic and partition number. */
   readonly partitions: readonly GroupPartition[]
-  /** The newest first; null if the cluster does not report them. */
+  /** The recent rebalances, newest first, or null if the cluster does not report them. */
   readonly rebalances: readonly Rebalance[] | null
-  /** Absent if it uses no delayed retries. */
+  /** The waiting retries, or undefined if the group uses no delayed retries. */
   readonly retries?: WaitingRetries | 'unknown' | undefined
 }
 
 export interface GroupPartition extends PartitionLag {
-  /** The age of the oldest record that it has not read; null if unknown. */
+  /** The age of the oldest unread record, or null if unknown. */
   readonly behindMs: number | null
 }
 
@@ -60,7 +59,7 @@ export async function readGroup(
   }
 }
 
-/** `orders:9`: a partition in a URL or a form. Names of topics have no colon. */
+/** Formats a partition for a URL or form, such as `orders:9`. Topic names cannot contain a colon. */
 export function partitionLabel({ topic, partition }: { readonly topic: string; readonly partition: number }): string {
   return `${topic}:${partition}`
 }
@@ -70,7 +69,10 @@ export function firstUnreadOffset({ offset, end, lag }: PartitionLag): number | 
   return end === null || lag === null ? offset : end - lag
 }
 
-/** Millrace nodes report more than the Kafka protocol can. Without a response, the page shows the rest. */
+/**
+ * Fetches details that the Kafka protocol lacks from a Millrace node. If the node does not respond, the page is shown
+ * without them.
+ */
 export async function requestNode(nodes: NodeEndpoints | null, node: number, path: string): Promise<unknown> {
   if (nodes === null) return null
   return nodes.get(node, path).then(
@@ -79,7 +81,10 @@ export async function requestNode(nodes: NodeEndpoints | null, node: number, pat
   )
 }
 
-/** The coordinator reports the age and offset of the first unread record, even to users who may not read the topic. */
+/**
+ * Adds the age and offset of the first unread record. The coordinator reports them even to users who may not read the
+ * topic.
+ */
 function withReported(one: PartitionLag, reported: GroupLag['partitions'][number] | undefined): GroupPartition {
   const isSame = reported?.offset === one.offset && reported.logEnd === one.end
   const lag = isSame && one.lag !== null ? Math.min(one.lag, reported.lag ?? one.lag) : one.lag

@@ -6,7 +6,7 @@ import { parseChoice, renderFooter, nameFilter, parseRowLimit } from '../lists.t
 import { buildUrl, type Page, type PageRequest, type PageView } from '../page.ts'
 import { knowsAllGroups, UNKNOWN_GROUPS } from './unknown-groups.ts'
 
-/** Consumers commit every few seconds, so all groups are a little behind. */
+/** The lag from which a group counts as behind. Consumers commit only every few seconds, so a small lag is normal. */
 const BEHIND_MS = 10_000
 
 const SHOWN = {
@@ -63,7 +63,9 @@ function view(request: PageRequest): PageView {
   }
 }
 
-/** The type to display: that of the group protocol, or that of the application which uses it. */
+/**
+ * Returns the group type to display: the application type (Connect or Streams) if known, otherwise the group protocol.
+ */
 export function kindOf({ type, protocolType }: Pick<GroupState, 'type' | 'protocolType'>): keyof typeof KINDS {
   if (protocolType === 'connect' || protocolType === 'streams') return protocolType
   return protocolType === 'consumer' || protocolType === '' || type !== 'classic' ? type : 'work'

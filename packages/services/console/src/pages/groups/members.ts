@@ -13,7 +13,7 @@ export function memberName({ instanceId, clientId, memberId }: GroupMember, memb
   return isOnly ? clientId : memberId
 }
 
-/** Kafka writes a slash before the address. */
+/** Returns a member's host, without the leading slash that Kafka adds. */
 export function memberHost({ host }: GroupMember): string {
   return host.replace(/^\//, '')
 }
@@ -25,7 +25,7 @@ export function blockingMembers({ name, members }: GroupDetails): Markup | null 
   group. Stop ${renderNames(members)}.`
 }
 
-/** `billing-1 on 10.4.1.21 and billing-2 on 10.4.1.22`. */
+/** Lists members, such as `billing-1 on 10.4.1.21 and billing-2 on 10.4.1.22`. */
 function renderNames(members: readonly GroupMember[]): Markup {
   const shown = members.slice(0, MAX_NAMES)
   const rest = members.length - shown.length
@@ -68,7 +68,7 @@ export function membersTable({ members, partitions }: GroupDetails): Markup {
     ${members.length > MAX_ROWS && html`<p class="foot">The first ${MAX_ROWS} of ${countText(members.length)}.</p>`}`
 }
 
-/** `1, 3, 5`, or with several topics `orders 1, 3 and payments 0`. */
+/** Formats a member's partitions as `1, 3, 5`, or as `orders 1, 3 and payments 0` if there are several topics. */
 function assignmentText({ assignment }: GroupMember, hasSeveralTopics: boolean): string {
   if (assignment.length === 0) return 'none'
   const shown = assignment.slice(0, MAX_PARTITIONS)

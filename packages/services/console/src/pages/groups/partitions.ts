@@ -11,7 +11,10 @@ export function recordUrl({ topic, partition }: TopicPartition, offset: number):
   return buildUrl(['topics', topic], { open: `${partition}:${offset}` })
 }
 
-/** How far the group is in each partition. Of many partitions those with the most unread records are shown. `stuck` is the one that needs attention. */
+/**
+ * Renders the group's progress in each partition, highlighting `stuck`. A long list is limited to the partitions with
+ * the highest lag.
+ */
 export function partitionsTable(group: GroupDetails, stuck: GroupPartition | null): Markup {
   const { partitions, isShare } = group
   const readers = readerCells(group)

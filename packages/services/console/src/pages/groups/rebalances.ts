@@ -20,7 +20,6 @@ const REASONS: Readonly<Record<string, string>> = {
   'assignor-changed': 'assignor changed',
 }
 
-/** Whether a member timed out. */
 export function isTimeout({ reason }: RebalanceCause): boolean {
   return reason === 'session-timeout' || reason === 'rebalance-timeout'
 }
@@ -76,7 +75,7 @@ function causeText(cause: RebalanceCause): Markup {
   return html`<span class="${isTimeout(cause) ? 'err' : ''}">${REASONS[cause.reason] ?? cause.reason}</span>`
 }
 
-/** The host of a member that is gone is unknown. */
+/** Identifies the member that caused a rebalance. Its host is known only if it is still in the group. */
 function identifyMember(
   { memberId, clientId }: RebalanceCause,
   { members }: GroupDetails,

@@ -121,7 +121,7 @@ function planTable(plan: readonly Move[], { partitions }: GroupDetails): Markup 
   </table>`
 }
 
-/** The sum of the plan in words. */
+/** Summarizes the effect of a reset in words. */
 function describeEffect({ plan, left }: OffsetReset): Markup {
   const moved = plan.filter(({ stays }) => !stays)
   const again = moved.reduce((sum, one) => sum + one.again, 0)
@@ -160,7 +160,7 @@ function renderRemarks(
   ${connector !== undefined && members.length > 0 && html`<p class="foot">This group belongs to a connector. To stop its tasks: <code>millrace connector stop ${commandText(connector.name)}</code></p>`}`
 }
 
-/** The button, or why there is none. */
+/** Renders the submit button, or the reason why the reset is not possible. */
 function submitPart(group: GroupDetails, rewind: OffsetReset, mayChange: boolean): Markup {
   const moved = rewind.plan.filter(({ stays }) => !stays)
   if (moved.length === 0) return html``
@@ -177,7 +177,7 @@ function submitPart(group: GroupDetails, rewind: OffsetReset, mayChange: boolean
   </form>`
 }
 
-/** `Reset 11 partitions`, `Skip 1 record`. */
+/** Returns the button label, such as `Reset 11 partitions` or `Skip 1 record`. */
 function actionLabel(moved: readonly Move[]): string {
   const skipped = moved.reduce((sum, one) => sum + one.skipped, 0)
   return moved.every((one) => one.skipped > 0)

@@ -8,7 +8,10 @@ export type Target =
   | { readonly kind: 'offset'; readonly offset: number }
   | { readonly kind: 'time'; readonly ms: number }
 
-/** What a user may write: `start`, `end`, `48211906`, `2026-12-23 14:00`, `14:00` or `2 h ago`. Null for anything else. */
+/**
+ * Parses a reset target such as `start`, `end`, `48211906`, `2026-12-23 14:00`, `14:00` or `2 h ago`. Returns null if
+ * it is invalid.
+ */
 export function parseTarget(text: string, nowMs: number): Target | null {
   const given = text.trim().toLowerCase()
   if (given === 'start' || given === 'end') return { kind: given }
@@ -24,7 +27,7 @@ export function parseTarget(text: string, nowMs: number): Target | null {
 export interface ResetPartition extends Omit<PlannedOffset, 'wanted'> {
   /** The committed offset. */
   readonly from: number
-  /** The first record from there on. Default: `from`. */
+  /** The offset of the first record at or after `from`. Default: `from`. */
   readonly firstUnread?: number
 }
 
@@ -33,12 +36,14 @@ export interface Move extends TopicPartition {
   readonly to: number
   /** How many records will be read again. */
   readonly again: number
-  /** How many records will never be read, or would be if the partition did not stay. */
+  /** How many unread records moving this partition would skip. */
   readonly skipped: number
   readonly stays: boolean
 }
 
-/** What becomes of each partition. With `keepsUnread` one stays where it is if it would skip records that the group has not read. */
+/**
+ * Plans the reset of each partition. With `keepsUnread`, a partition is not moved if that would skip unread records.
+ */
 export function planReset(topicPartitions: readonly ResetPartition[], keepsUnread: boolean): readonly Move[] {
   return topicPartitions.map(({ topic, partition, from, firstUnread = from, start, end, offset: target }) => {
     // Records before the start are deleted, so nobody can read or skip them.
@@ -58,7 +63,7 @@ export function encodePlan(plan: readonly Move[]): string {
     .join()
 }
 
-/** Null if the text was not produced by `encodePlan`. */
+/** Parses the output of `encodePlan`, or returns null if the text is invalid. */
 export function decodePlan(text: string): readonly (TopicPartition & Pick<Move, 'from' | 'to'>)[] | null {
   const moves = text.split(',').map((one) => {
     const [, topic = '', ...numbers] = /^([^:]+):(\d+):(\d+):(\d+)$/.exec(one) ?? []

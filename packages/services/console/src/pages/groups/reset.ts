@@ -5,23 +5,23 @@ import type { PageRequest } from '../page.ts'
 import { firstUnreadOffset, type GroupDetails, type GroupPartition, partitionLabel } from './group-reading.ts'
 import { type Move, type ResetPartition, planReset, type Target, parseTarget } from './reset-plan.ts'
 
-/** Larger resets need the command. */
+/** Resets of more partitions than this require the CLI. */
 export const MAX_PARTITIONS = 1_000
 
 /** The offset reset that the URL requests, and its effect. */
 export interface OffsetReset {
-  /** As it was written; empty if nobody has asked for anything. */
+  /** The target as the user typed it, or empty if no reset was requested. */
   readonly given: string
   readonly target: Target | null
-  /** `orders`, `orders:9`, or empty for all partitions. */
+  /** The scope of the reset: a topic (`orders`), a partition (`orders:9`), or empty for all partitions. */
   readonly of: string
   readonly keepsUnread: boolean
   readonly plan: readonly Move[]
   /** The ids of the topics for which the plan was made. */
   readonly topicIds: readonly string[]
-  /** Partitions without a leader or a committed offset, which cannot be reset. */
+  /** The number of partitions that cannot be reset, because they have no leader or no committed offset. */
   readonly left: number
-  /** Too many partitions were chosen. */
+  /** Whether more than `MAX_PARTITIONS` partitions were selected. */
   readonly isTooLarge: boolean
 }
 
@@ -72,7 +72,7 @@ async function resolveOffsets(
   const planned = await planOffsets(admin, partitions, toStartPosition(target))
   return partitions.flatMap((one, at) => {
     const topicPartition = planned[at] ?? null
-    // It has lost its leader in between.
+    // Skip a partition that has lost its leader in the meantime.
     return topicPartition === null
       ? []
       : { ...topicPartition, from: one.offset, firstUnread: firstUnreadOffset(one) ?? one.offset }
@@ -85,7 +85,7 @@ function toStartPosition(target: Target): StartPosition {
   return target.kind === 'start' ? 'earliest' : 'latest'
 }
 
-/** The command that does the same. */
+/** Returns the equivalent CLI command. */
 export function formatCommand({ name, partitions }: GroupDetails, { target, plan, of }: OffsetReset): string {
   const moved = plan.filter(({ stays }) => !stays)
   const committed = partitions.filter(({ offset }) => offset !== null)

@@ -12,7 +12,9 @@ import type { GroupDetails } from './group-reading.ts'
 /** A form releases records for at most this long, so that its request does not time out. */
 const RELEASE_MS = 20_000
 
-/** Reads the schedule as the user. While that is slow or denied, the page has the count of the snapshot. */
+/**
+ * Reads a group's waiting retries with the user's permissions. If that is slow or denied, the snapshot's count is used.
+ */
 export async function readGroupRetries(
   { name, partitions }: GroupDetails,
   request: PageRequest,

@@ -7,13 +7,13 @@ const BEHIND_MS = 10_000
 
 /** What is known about a group from the last snapshot. */
 export interface GroupDiagnosis {
-  /** The worst that was found about it. */
+  /** The most severe finding about the group. */
   readonly finding: Finding | null
-  /** Null for a group that is new. */
+  /** The group's state, or null if the group is newer than the snapshot. */
   readonly state: GroupState | null
 }
 
-/** Who is behind, since when and why. */
+/** Returns the page's headline: whether the group is behind, since when and why. */
 export function headline(group: GroupDetails, { finding, state }: GroupDiagnosis): string {
   const { name, members, partitions, retries } = group
   const [read, notRead] = group.isShare ? ['finished', 'unfinished'] : ['read', 'unread']
@@ -41,7 +41,10 @@ export function headline(group: GroupDetails, { finding, state }: GroupDiagnosis
     : `${name} is keeping up. ${pluralize(unread, 'record')} ${unread === 1 ? 'is' : 'are'} ${notRead}.`
 }
 
-/** What explains the sentence: the rest of what was found, members that time out, and how the other partitions are. */
+/**
+ * Renders the details below the headline: the rest of the finding, member timeouts, and the lag of the other
+ * partitions.
+ */
 export function renderExplanation(group: GroupDetails, { finding, state }: GroupDiagnosis, nowMs: number): Markup {
   const more =
     finding?.message
@@ -68,7 +71,7 @@ function timeoutsText({ rebalances }: GroupDetails, nowMs: number): string {
     : `Since ${since} members have timed out ${countText(late.length)} times.`
 }
 
-/** If one partition is far behind, it matters whether the others are. */
+/** Describes the lag of the other partitions when one is far behind. */
 function othersText(partitions: readonly GroupPartition[]): string {
   const ages = partitions.flatMap(({ behindMs }) => behindMs ?? []).toSorted((a, b) => b - a)
   const [worst = 0, next = 0] = ages

@@ -1,4 +1,4 @@
-// What only the page of a share group shows: its jobs in flight, their attempts, and its dead letters.
+// The parts of the group page that are specific to share groups: jobs in flight, delivery attempts and dead letters.
 import { countText, durationText, html, type Markup, pluralize } from '@millrace/base'
 import { BatchError } from '@millrace/client'
 import type { GroupDeliveries } from '@millrace/diagnostics'
@@ -11,10 +11,10 @@ import { recordUrl } from './partitions.ts'
 type Delivery = GroupDeliveries['deliveries'][number]
 
 export interface ShareDetails {
-  /** Null unless the leaders of all partitions have reported them. */
+  /** The jobs in flight, or null unless every partition leader has reported them. */
   readonly deliveries: readonly Delivery[] | null
   readonly config: ShareConfig | { readonly why: string }
-  /** Those that brokers and workers have written; null while they are being counted. */
+  /** The dead letters written by brokers and workers, or null while they are being counted. */
   readonly deadLetters: readonly DeadLetterSummary[] | null
 }
 
@@ -41,7 +41,8 @@ async function readDeliveries(
     Array.from(byLeader, async ([leader, led]) => {
       if (typeof leader !== 'number') return null
       const report = (await requestNode(cluster.nodes, leader, path)) as GroupDeliveries | null
-      // The console asks with its own permissions, so the report can name topics that the user may not see.
+      // Filter the report. It is fetched with the console's permissions, so it can name topics that the user may not
+      // see.
       const visible = new Set(led.map(partitionLabel))
       return report?.deliveries.filter((one) => visible.has(partitionLabel(one))) ?? null
     }),

@@ -8,7 +8,7 @@ export class Semaphore {
     this.max = max
   }
 
-  /** Runs the task in its turn. Rejects with the reason of the signal if that is aborted before. */
+  /** Runs the task once a slot is free. Rejects with the signal's reason if it is aborted while waiting. */
   async run<T>(signal: AbortSignal, task: () => Promise<T>): Promise<T> {
     signal.throwIfAborted()
     if (this.running < this.max()) this.running++

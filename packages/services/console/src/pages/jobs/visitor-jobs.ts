@@ -2,22 +2,21 @@ import type { Visitor } from '../../visitors/visitor.ts'
 
 /** Background work that continues between the requests of a page. */
 export interface Job {
-  /** Whether it is still running. */
   readonly isRunning: boolean
-  /** Called when nobody has looked at it for a while. */
+  /** Called when the job's page has not been viewed for a while. */
   stop(): void
 }
 
 export interface JobLimits {
-  /** A user's oldest job is evicted when there are more. */
+  /** The maximum number of jobs per user. Beyond that, the user's oldest job is evicted. */
   readonly maxPerVisitor: number
-  /** So is the oldest job of all users. */
+  /** The maximum number of jobs in total. Beyond that, the oldest job is evicted. */
   readonly maxKept: number
   /** The max number of concurrent jobs of all users. */
   readonly maxRunning: number
   /** A job stops after this long without a page view. */
   readonly stoppedAfterMs: number
-  /** It is evicted this much later. */
+  /** How long a stopped job is kept before it is evicted. */
   readonly keptMs: number
 }
 
@@ -31,7 +30,7 @@ interface Entry<J extends Job> {
 
 /** The jobs of each user. Users see only their own, unless login is disabled. */
 export class VisitorJobs<J extends Job> {
-  /** In LRU order, the most recently viewed last. */
+  /** All jobs in LRU order, the most recently viewed last. */
   private readonly entries = new Set<Entry<J>>()
   private readonly limits: JobLimits
 
@@ -70,7 +69,7 @@ export class VisitorJobs<J extends Job> {
     return entry.job
   }
 
-  /** The jobs of a user with their names, the last one that was looked at first. */
+  /** Returns a user's jobs with their names, most recently viewed first. */
   allOf(visitor: Visitor): readonly (readonly [name: string, job: J])[] {
     const own = [...this.entries].filter((one) => one.visitor === visitor)
     return own.map(({ name, job }) => [name, job] as const).toReversed()

@@ -6,10 +6,10 @@ import { renderFooter, nameFilter, parseRowLimit } from '../lists.ts'
 import { fixText } from '../overview/finding-line.ts'
 import { buildUrl, type Page, type PageRequest } from '../page.ts'
 
-/** Worst first. */
+/** The sort order of mirror states, worst first. */
 const ORDER: readonly CopyState['state'][] = ['stopped', 'unknown', 'copying', 'in step', 'promoted']
 
-/** How far the topics are that are copied from another cluster, and what comes next. */
+/** Shows the progress of mirror topics, and the next step of the migration. */
 export const migrationPage: Page = {
   path: '/migration',
   menuItem: 'migration',
@@ -40,7 +40,7 @@ export const migrationPage: Page = {
   },
 }
 
-/** Whether the topic copies one of another cluster, or has done so. */
+/** Whether the topic is or was a mirror topic. */
 export function isCopy({ settings }: Pick<TopicState, 'settings'>): boolean {
   return settings.has('mirror.source') && mirrorOrigin(settings) !== null
 }

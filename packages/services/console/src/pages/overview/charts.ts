@@ -8,12 +8,12 @@ import type { PageRequest } from '../page.ts'
 
 const HOUR_MS = 3_600_000
 const FORECAST_MS = 24 * HOUR_MS
-/** An idle console reads the cluster once a minute. A longer time without a value is a gap. */
+/** Samples further apart than this leave a gap in the chart. An idle console samples once a minute. */
 const READ_MS = 120_000
-/** More lines cannot be told apart. */
+/** The most lines that remain distinguishable in one chart. */
 const MAX_LINES = 4
 
-/** What producers wrote and consumers read in the last hour. */
+/** Charts the bytes produced and consumed in the last hour. */
 export function throughput({ history: { written, read }, snapshot }: PageRequest, marks: readonly Mark[]): Markup {
   const nowMs = snapshot.takenMs
   const scale = byteScale(Math.max(maxValue(written), maxValue(read)))
@@ -37,7 +37,7 @@ export function throughput({ history: { written, read }, snapshot }: PageRequest
     ${lineChart({ says, ...span, nowMs, scale, lines: shown, marks: marks.filter(({ atMs }) => atMs > span.fromMs && atMs <= span.toMs) })}`
 }
 
-/** The fullest disks, with a forecast for a day as soon as there is one. */
+/** Charts the fullest disks, with a one-day forecast when available. */
 export function diskChart(brokers: readonly BrokerState[], { history, snapshot }: PageRequest): Markup {
   const nowMs = snapshot.takenMs
   const toMs = nowMs + FORECAST_MS
@@ -87,7 +87,7 @@ function diskLine(broker: BrokerState, used: Series, { nowMs, toMs }: Times): Ch
   }
 }
 
-/** The line ends where the disk is full. */
+/** Returns the end of the forecast line, which stops early if the disk fills up. */
 function buildForecast(share: number, growth: number, { nowMs, toMs }: Times): NonNullable<ChartLine['forecast']> {
   const fullMs = growth > 0 ? nowMs + ((1 - share) / growth) * HOUR_MS : Infinity
   if (fullMs <= toMs) return { atMs: fullMs, value: 1 }
@@ -119,7 +119,10 @@ export function lastPoint({
   return at < 0 ? null : { atMs: startMs + at * stepMs, value: values[at] as number }
 }
 
-/** A rate is that of the time since the reading before. Single points would draw no line. */
+/**
+ * Fills short gaps in a series of rates, because isolated points would draw no line. Each rate applies to the whole
+ * interval since the previous sample.
+ */
 export function joined(series: Series): Series {
   const values = Array.from(series.values)
   let before = -Infinity

@@ -13,13 +13,13 @@ export function linkSubject(text: string, subject: Subject | null): Markup {
   return html`${text.slice(0, at)}<a href="${pageUrl(subject)}">${text.slice(at, end)}</a>${text.slice(end)}`
 }
 
-/** What to do, with its command set apart. */
+/** Renders a finding's fix, with its command formatted separately. */
 export function fixText(fix: string): Markup {
   const [, words = fix, command = ''] = /^(.*?: )(millrace .*)$/s.exec(fix) ?? []
   return html`${words}${command !== '' && html`<code>${command}</code>`}`
 }
 
-/** Where the console shows more about a finding or can do something about it. */
+/** Returns a link to the page on which a finding can be inspected or fixed. */
 export function remedyLink({ kind, subject }: Finding): { readonly text: string; readonly address: string } | null {
   if (kind === 'topic-missing' && subject?.type !== 'group')
     return { text: 'Undelete…', address: buildUrl(['restore-points'], { undelete: subject?.name }) }
@@ -31,7 +31,7 @@ export function remedyLink({ kind, subject }: Finding): { readonly text: string;
   return { text: `View ${subject.type}`, address: pageUrl(subject) }
 }
 
-/** `now`, or how long there is still time. */
+/** Describes a finding's urgency: `now`, `at risk`, or the time remaining. */
 export function whenText({ severity, dueMs }: Finding, nowMs: number): string {
   if (dueMs === null || dueMs <= nowMs) return severity === 'problem' ? 'now' : 'at risk'
   return dueMs - nowMs < 2 * DAY_MS ? momentText(dueMs, nowMs) : pluralize(Math.floor((dueMs - nowMs) / DAY_MS), 'day')
@@ -45,7 +45,7 @@ function pageUrl({ type, name, partition, offset }: Subject): string {
   return type === 'broker' ? buildUrl(['brokers', name]) : buildUrl(['access'], { user: name })
 }
 
-/** The index of a name as a whole word: `orders`, but not in `orders-old`. */
+/** Finds a name as a whole word, so that `orders` does not match within `orders-old`. */
 function wholeWord(text: string, name: string): number {
   const isPart = (character: string | undefined): boolean => character !== undefined && /[\w-]/.test(character)
   const lower = text.toLowerCase()

@@ -62,7 +62,7 @@ export function groupsPart(request: PageRequest): Markup {
     </p>`
 }
 
-/** States only what is known. */
+/** Summarizes the groups that are not listed, without calling them caught up if any lag is unknown. */
 function restText(count: number, unknown: number, who = 'All others'): string {
   if (count === 0) return ''
   if (unknown > 0) return `The lag of ${pluralize(unknown, 'group')} is unknown.`

@@ -11,13 +11,16 @@ import type { PageRequest } from '../page.ts'
 
 const ROWS = 5
 const MAX_CHANGES = 50
-/** The overview does not wait longer for what is not in the snapshot. */
+/** How long the overview waits for data that is not in the snapshot. */
 const MAX_WAIT_MS = 400
 
-/** What the overview shows beside the snapshot. Null: it was not there in time, and comes with the next refresh. */
+/**
+ * The overview's data that is not in the snapshot. A field is null if it was not ready in time, and arrives with the
+ * next refresh.
+ */
 export interface Newest {
   readonly changes: ReadChanges | { readonly why: string } | null
-  /** `unknown` if the nodes do not count what clients do. */
+  /** The client traffic, or `unknown` if the nodes do not report it. */
   readonly traffic: Traffic | 'unknown' | null
   readonly deadLetters?: readonly DeadLetterSummary[] | null
 }
@@ -35,7 +38,7 @@ export async function readNewest(request: PageRequest): Promise<Newest> {
   return { changes, traffic: traffic ?? cachedTraffic(cluster), deadLetters }
 }
 
-/** Whether something is missing that will be known in a moment. */
+/** Whether some of the overview's data is still loading. */
 export function isIncomplete({ changes, traffic, deadLetters }: Newest, { brokers }: ClusterSnapshot): boolean {
   if (changes === null || traffic === null || deadLetters === null) return true
   if (traffic === 'unknown') return false
@@ -44,7 +47,7 @@ export function isIncomplete({ changes, traffic, deadLetters }: Newest, { broker
   return traffic.spanMs === 0 || brokers.some((broker) => answers(broker) && broker.writtenPerSecond === null)
 }
 
-/** Null if it takes too long or fails. Its own page says why. */
+/** Returns null if the read is too slow or fails. The page dedicated to that data shows the error. */
 function withDeadline<T>(reading: Promise<T>): Promise<T | null> {
   return Promise.race([reading.catch(() => null), sleep(MAX_WAIT_MS, null, { ref: false })])
 }
@@ -124,7 +127,7 @@ export function clientsPart({ traffic }: Newest): Markup {
 
 const MARKED: ReadonlySet<string> = new Set(['create', 'delete', 'alter'])
 
-/** The newest change of a topic, for the chart that may show its effect. */
+/** Returns a chart mark for the latest topic change, whose effect may be visible in the throughput. */
 export function changeMarks({ changes }: Newest): readonly Mark[] {
   if (changes === null || 'why' in changes) return []
   const found = changes.changes.find(({ change }) => change.type === 'topic' && MARKED.has(change.action))

@@ -29,7 +29,6 @@ export const overviewPage: Page = {
   show: async (request) => buildView(await readNewest(request), request),
 }
 
-/** The page for what was read. */
 export function buildView(newest: Newest, request: PageRequest): PageView {
   const { snapshot, nowMs } = request
   const overview = buildOverview(snapshot)
@@ -63,7 +62,7 @@ export function buildView(newest: Newest, request: PageRequest): PageView {
   }
 }
 
-/** The headline without findings. What could not be read may have some. */
+/** Returns the headline when there are no findings. It is qualified if parts of the cluster could not be read. */
 function allClear({ sentence }: Overview, request: PageRequest): string {
   const seesCluster = request.snapshot.brokers.length > 0
   if (!knowsAllGroups(request.snapshot)) return UNKNOWN_GROUPS
@@ -71,12 +70,12 @@ function allClear({ sentence }: Overview, request: PageRequest): string {
   return seesCluster ? sentence : 'Everything that you can view is healthy.'
 }
 
-/** What the first sentence leaves out: the rest of the message, and what to do. */
+/** Renders what follows the headline: the rest of the finding's message, and its fix. */
 function renderExplanation({ sentence, fix }: Overview, finding: Finding): Markup {
   const { subject } = finding
   const rest = sentence.slice(firstSentence(sentence).length).trim()
   const remedy = remedyLink(finding)
-  // Other brokers may have disk space for what fills this one.
+  // Suggest balancing for a disk that is filling up, since other brokers may have room.
   const canBalance = finding.kind === 'disk-fills' || finding.kind === 'disk-low'
   return html`${(rest !== '' || fix !== null) && html`<p>${linkSubject(rest, subject)} ${fix !== null && fixText(fix)}</p>`}
   ${remedy !== null && html`<p class="bar"><a class="b go" href="${remedy.address}">${remedy.text}</a>${canBalance && html`<a class="b" href="/brokers?change=balance">Balance…</a>`}</p>`}`
@@ -144,7 +143,7 @@ function byNeed(a: BrokerState, b: BrokerState): number {
   )
 }
 
-/** Up to the first full stop that a space follows: numbers and names have others. */
+/** Returns the first sentence. It must end before whitespace, because numbers and names also contain periods. */
 function firstSentence(message: string): string {
   return /^.*?[.!?](?=\s|$)/s.exec(message)?.[0] ?? message
 }

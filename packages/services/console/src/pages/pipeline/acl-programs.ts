@@ -1,4 +1,5 @@
-// Brokers do not report which application writes to a topic. Where each has its own user, the ACLs show it.
+// Infers from ACLs which application writes to a topic, since brokers do not report it. This works if each application
+// has its own user.
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Acl, Client } from '@millrace/client'
 import { listAcls } from '@millrace/http-auth'
@@ -10,7 +11,10 @@ const WAIT_MS = 1_000
 
 const lists = new WeakMap<Client, { acls: readonly Acl[]; askedMs: number }>()
 
-/** The ACLs, as the user reads them. Empty without an authorizer or the permission, and until a slow cluster has responded. */
+/**
+ * Returns the ACLs, read with the user's permissions. The list is empty if there is no authorizer, access is denied, or
+ * the cluster has not responded yet.
+ */
 export async function recentAcls({ visitor }: Pick<PageRequest, 'visitor'>): Promise<readonly Acl[]> {
   if (!(await visitor.seesCluster())) return []
   const known = lists.get(visitor.client) ?? { acls: [], askedMs: -Infinity }
@@ -27,8 +31,10 @@ export async function recentAcls({ visitor }: Pick<PageRequest, 'visitor'>): Pro
 }
 
 /**
- * Adds what ACLs for single topics allow. A user who may join exactly one group gives it its outputs, and a user without a group is a producer. A user
- * with several groups, such as a Connect worker, or with a pattern of groups, cannot be attributed.
+ * Adds the writes that literal topic ACLs allow. If a user may join exactly one group, its writable topics become that
+ * group's outputs. A user without a group is shown as a producer.
+ *
+ * Users with several groups (such as Connect workers) or a group pattern are ignored.
  */
 export function withAclWrites(
   programs: readonly Program[],
@@ -67,7 +73,10 @@ function names(acls: readonly Acl[]): readonly string[] {
   return [...new Set(acls.map(({ resourceName }) => resourceName))].toSorted()
 }
 
-/** A topic that it both reads and writes holds its own state, such as the progress of sending dead letters back. */
+/**
+ * Represents a user as a producer. A topic that it both reads and writes is treated as its own state (such as the
+ * progress of sending dead letters back), not as an output.
+ */
 function producer(principal: string, reads: readonly string[], writes: readonly string[]): Program {
   const name = principal.replace(/^User:/, '')
   const results = writes.filter((topic) => !reads.includes(topic))

@@ -8,11 +8,10 @@ import { type Chosen, findChosen, connectorUrl, connectorsFor, type FoundConnect
 
 interface Action {
   readonly name: string
-  /** Whether it changes anything now. */
+  /** Whether the action would have an effect in the connector's current state. */
   readonly fits: (connector: ConnectorState) => boolean
   readonly effect: (connector: ConnectorState) => string
   readonly done: string
-  /** The request to the worker. */
   readonly method: 'PUT' | 'POST'
   readonly path: string
 }
@@ -52,7 +51,7 @@ function parseAction(text: string | undefined): ActionName | null {
   return text !== undefined && Object.hasOwn(ACTIONS, text) ? (text as ActionName) : null
 }
 
-/** Leads to what can be done with a connector. */
+/** Renders the buttons for a connector's actions. */
 export function actionButtons(chosen: Chosen, { query }: PageRequest): Markup {
   const workers = query['workers'] !== undefined
   const fitting = Object.entries(ACTIONS).filter(([, { fits }]) => fits(chosen.connector))
@@ -61,7 +60,7 @@ export function actionButtons(chosen: Chosen, { query }: PageRequest): Markup {
   </p>`
 }
 
-/** What the action in the URL will do. */
+/** Previews the action that the URL selects. */
 export function actionPanel(chosen: Chosen, { query, visitor }: PageRequest): Markup | null {
   const { connector } = chosen
   const workers = query['workers'] !== undefined
@@ -94,7 +93,7 @@ export function restartForm(chosen: Chosen, { visitor }: PageRequest): Markup {
   </form>`
 }
 
-/** With the state that the user has seen. */
+/** Returns the hidden form fields, including the connector state that the user saw. */
 function formFields({ cluster, connector }: FoundConnector): Readonly<Record<string, string>> {
   return { workers: cluster.group ?? cluster.address.url.origin, seen: connector.state }
 }

@@ -7,11 +7,11 @@ import { type Chosen, connectorUrl } from './connectors.ts'
 
 const MAX_TASKS = 100
 
-/** A connector with its tasks, and the whole error of one that has failed. */
+/** Renders a connector with its tasks, and the full error of a failed task. */
 export function connectorPane(chosen: Chosen, request: PageRequest): Markup {
   const { connector, task } = chosen
   const { name, outside, kind } = connector
-  // Whoever opens a connector wants to see why it has failed.
+  // Select the first failed task by default, so that its error is visible right away.
   const first = connector.state === 'FAILED' ? null : (failedTasks(connector)[0] ?? null)
   const shown = { ...chosen, task: task ?? first }
   const failing = shown.task ?? (connector.state === 'FAILED' ? connector : null)
@@ -68,7 +68,7 @@ export function extractMessages(trace: string): readonly string[] {
     if (line.startsWith('Caused by: ') || messages.length === 0) messages.push(rootCause(line))
     else messages.push(`${messages.pop()}\n${line.trimEnd()}`)
   }
-  // Java repeats the message of a cause in the error that it has caused.
+  // Remove duplicates, because Java repeats a cause's message in the exception that wraps it.
   return messages.filter((message, at) => !messages.slice(0, at).includes(message))
 }
 
@@ -79,7 +79,10 @@ function againText(detail: string | null): string {
   return Number.isNaN(ms) ? '' : ` Restarts at ${timeText(ms)}.`
 }
 
-/** If the same runs on other workers, the difference is in the worker. */
+/**
+ * Suggests how to fix a failed task. If tasks on other workers are running, the cause is probably specific to this
+ * worker.
+ */
 function adviceFor({ tasks }: ConnectorState, task: TaskState | null): string {
   const start = 'Fix the cause of the error, then restart it.'
   const others = tasks.filter(({ state, worker }) => state === 'RUNNING' && worker !== task?.worker)

@@ -8,7 +8,7 @@ export interface FoundConnector {
   readonly connector: ConnectorState
 }
 
-/** The connectors that a user may see: those of groups of workers that the cluster shows to this user. */
+/** Returns the connectors of the worker groups that this user may see. */
 export async function connectorsFor({ programs, visitor }: PageRequest): Promise<readonly FoundConnector[]> {
   await programs.connect.upToDate()
   const clusters = await visitor.visibleWorkers(programs.connect.clusters)
@@ -20,7 +20,7 @@ export const UNKNOWN_CONNECTORS = 'The state of some connectors is unknown.'
 /** Whether all workers relevant to this user were discovered and have responded. */
 export function knowsAllConnectors({ programs, snapshot }: PageRequest, seesCluster: boolean): boolean {
   if (snapshot.gaps.some(({ what }) => what === 'Groups')) return false
-  // Without its own ACLs, the console may not find the groups.
+  // If the console's own user lacks ACLs, it may not have found the worker groups.
   if (snapshot.groups.size === 0 && snapshot.findings.some(({ kind }) => kind === 'acl-missing')) return false
   const seesWorkers =
     seesCluster || [...snapshot.groups.values()].some(({ protocolType }) => protocolType === 'connect')
@@ -53,7 +53,10 @@ export function findChosen(
   return { ...found, task }
 }
 
-/** The page of a connector. Two groups of workers can have connectors of one name; then the URL names the workers, too. */
+/**
+ * Returns the URL of a connector's page. It includes the worker group if several groups have a connector with this
+ * name.
+ */
 export function connectorUrl(
   { cluster, connector }: FoundConnector,
   {

@@ -18,7 +18,7 @@ export interface Graph {
 /** A box, or a point where an edge crosses a column. */
 export interface Point {
   readonly id: string
-  /** The node that it shows. */
+  /** The ID of the graph node that this point represents. */
   readonly node: string
   readonly column: number
   readonly isLine: boolean
@@ -28,13 +28,13 @@ export interface Point {
 export interface Layers {
   readonly points: readonly Point[]
   readonly ways: readonly { readonly from: string; readonly to: string; readonly through: readonly Point[] }[]
-  /** By point: those beside it to which a line goes. */
+  /** For each point, the points in adjacent columns that it is connected to. */
   readonly links: ReadonlyMap<string, readonly string[]>
 }
 
 const REPEATED = 'again:'
 const MAX_COLUMNS = 25
-/** Points where edges cross columns. */
+/** The maximum number of points at which edges cross columns. */
 const MAX_LINES = 2_000
 
 /** Assigns each node a column so that all edges point right. Null if the graph is too tangled to read, and would also be slow to lay out. */
@@ -75,7 +75,7 @@ export function assignLayers({ nodes, edges }: Graph): Layers | null {
   return { points: [...boxes.values(), ...lines], ways, links }
 }
 
-/** An edge that closes a cycle ends at a second box of its node, further right. */
+/** Breaks each cycle by pointing its closing edge at a duplicate of the target node, further right. */
 function breakCycles(ids: readonly string[], edges: readonly GraphEdge[]): readonly GraphEdge[] {
   const after = Map.groupBy(edges, ({ from }) => from)
   const state = new Map<string, 'open' | 'done'>()
@@ -83,7 +83,7 @@ function breakCycles(ids: readonly string[], edges: readonly GraphEdge[]): reado
   for (const first of ids) {
     if (state.has(first)) continue
     state.set(first, 'open')
-    // Without recursion, because a chain can be as long as the whole graph.
+    // Use an explicit stack, because a chain as long as the whole graph could overflow the call stack.
     const stack = [{ id: first, next: (after.get(first) ?? []).values() }]
     for (let top = stack.at(-1); top !== undefined; top = stack.at(-1)) {
       const { value: edge, done } = top.next.next()

@@ -5,13 +5,13 @@ import { orderedColumns } from './order.ts'
 export interface Box {
   readonly id: string
   readonly column: number
-  /** The middle, in pixels from the top. */
+  /** The vertical center, in pixels from the top. */
   readonly y: number
-  /** The graph has a cycle, and this topic already appears further left. */
+  /** Whether this box repeats a topic that appears further left, in order to break a cycle. */
   readonly isRepeated: boolean
 }
 
-/** The middle of an edge in each column that it passes, from its beginning to its end. */
+/** The vertical position of an edge in each column that it passes through. */
 export interface EdgeRoute {
   readonly from: string
   readonly to: string
@@ -29,7 +29,10 @@ export const BOX_HEIGHT = 38
 /** Everything snaps to a grid with this spacing, so that edges are straight where possible. */
 const STEP = 16
 
-/** Arranges a graph so that all records go from left to right. Neither boxes nor lines cover a box. Null if it is too entangled for a picture. */
+/**
+ * Lays out a graph so that records flow from left to right, and nothing overlaps a box. Returns null if it is too
+ * tangled to draw.
+ */
 export function computeLayout(graph: Graph): Layout | null {
   const layered = assignLayers(graph)
   if (layered === null) return null
@@ -83,14 +86,14 @@ function assignPositions(
 }
 
 interface Block {
-  /** The sum of the positions that its points want for the first one. */
+  /** The sum, over the block's points, of the block position that each would prefer. */
   sum: number
   readonly points: { readonly id: string; readonly offset: number }[]
 }
 
 /**
- * Puts a column where it wants to be, with enough space between its points: those that come too close move together, to the mean of what they want. That is the
- * arrangement with the least squares of distances.
+ * Places a column's points as close to their preferred positions as the minimum spacing allows. Points that would
+ * collide move as one block, to the mean of their preferences. This minimizes the squared distances.
  */
 function spread(column: readonly Placed[], wanted: (id: string) => number | null, ys: Map<string, number>): void {
   const blocks: Block[] = []
@@ -125,7 +128,7 @@ function snap(column: readonly Placed[], ys: Map<string, number>): void {
   }
 }
 
-/** Between the middles of two neighbours. */
+/** Returns the minimum distance between the centers of two adjacent points. */
 function distance(above: Placed, below: Placed): number {
   return STEP * (above.isLine && below.isLine ? 1 : above.isLine || below.isLine ? 2 : 4)
 }

@@ -23,7 +23,7 @@ export function orderedColumns({ points, links }: Layers): readonly (readonly Po
   }
   return columns
 
-  /** The mean of its neighbours on one side. */
+  /** Returns the mean position of a point's neighbors in the previous or next column. */
   function barycenter({ id, column }: Point, side: -1 | 1): number {
     const beside = (links.get(id) ?? []).filter((other) => byId.get(other)?.column === column + side)
     if (beside.length === 0) return positions.get(id) ?? 0

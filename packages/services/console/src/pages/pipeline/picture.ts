@@ -15,7 +15,7 @@ const MAX_CHARACTERS = 17
 const MAX_OF_TOPIC = 21
 const MAX_SMALL = 21
 const PADDING = 9
-/** Fits a longer name of a topic into its box, in any font. */
+/** SVG attributes that squeeze a long topic name into its box, in any font. */
 const CONDENSED = html`textLength="${BOX_WIDTH - 2 * PADDING}" lengthAdjust="spacingAndGlyphs"`
 
 /** The part of the pipeline that is drawn. */
@@ -25,7 +25,10 @@ export interface Part {
   readonly left: 'readers' | 'healthy' | 'most' | null
 }
 
-/** Limits the graph to a readable size: everything, or without plain consumer groups, or only the paths to failures. */
+/**
+ * Reduces the graph to a readable size. It first drops plain consumer groups, and then keeps only the paths to
+ * failures.
+ */
 export function selectSubgraph(programs: readonly Program[]): Part {
   const fits = (some: readonly Program[]): boolean => some.length + topicsOf(some).size <= MAX_BOXES
   if (fits(programs)) return { programs, left: null }
@@ -51,7 +54,7 @@ function topicsOf(programs: readonly Program[]): ReadonlySet<string> {
   return new Set(programs.flatMap(({ reads, writes }) => [...reads, ...writes]))
 }
 
-/** These programs, and all from which their records come. */
+/** Returns these programs and all programs upstream of them. */
 function withUpstream(ends: readonly Program[], all: readonly Program[]): readonly Program[] {
   const writers = new Map<string, Program[]>()
   for (const program of all)
@@ -80,7 +83,7 @@ export function renderPicture(programs: readonly Program[], snapshot: ClusterSna
     return html`<p class="note">The graph has too many edges to draw. The table lists everything.</p>`
   const { boxes, ways, columns, height } = layout
   const toneOf = ({ from, to }: EdgeRoute): string => (byId.get(to) ?? byId.get(from))?.tone ?? ''
-  // What needs attention is drawn over the rest.
+  // Draw the edges that need attention last, so that they are on top.
   const sorted = ways.toSorted((a, b) => TONES.indexOf(toneOf(a)) - TONES.indexOf(toneOf(b)))
   return html`<div class="pic" tabindex="0" role="region" aria-label="Pipeline">
     <svg
@@ -114,7 +117,7 @@ function columnHeading(column: number, columns: number): string {
   return column === columns - 1 ? 'Sinks' : 'Applications'
 }
 
-/** A line goes straight through a column, and bends in the space between two. */
+/** Returns an edge's SVG path, which runs straight through columns and curves between them. */
 function edgePath({ points }: EdgeRoute): string {
   const [first, ...rest] = points
   if (first === undefined) return ''
@@ -166,7 +169,7 @@ function topicBox({ id, column, y, isRepeated }: Box, { topics }: ClusterSnapsho
   >`
 }
 
-/** Names often differ at their end, so the middle is left out. */
+/** Shortens a name in the middle, because names often differ only at the end. */
 function short(text: string, max: number): string {
   if (text.length <= max) return text
   const start = Math.ceil((max - 1) / 2)

@@ -12,17 +12,17 @@ import { programsFor } from './programs.ts'
 
 const REFRESH_MS = 5_000
 
-/** From sources to sinks: which programs write and read which topics, and which of them have failed. */
+/** Shows which programs read and write which topics, from sources to sinks, and which of them have failed. */
 export const pipelinePage: Page = { path: '/pipeline', menuItem: 'pipeline', show: (request) => view(request, null) }
 
-/** The same with a connector beside it. */
+/** The pipeline page, with a connector in the side pane. */
 export const connectorPage: Page = {
   path: '/pipeline/:connector',
   menuItem: 'pipeline',
   show: async (request) => view(request, findChosen(request, await connectorsFor(request))),
 }
 
-/** The same with a task and its whole error. */
+/** The pipeline page, with a task and its full error in the side pane. */
 export const taskPage: Page = { ...connectorPage, path: '/pipeline/:connector/:task' }
 
 async function view(request: PageRequest, chosen: Chosen | null): Promise<PageView> {
@@ -59,7 +59,7 @@ async function view(request: PageRequest, chosen: Chosen | null): Promise<PageVi
   }
 }
 
-/** Shown whether or not there are such groups, because that would reveal them. */
+/** A note that some groups may be hidden from the user. It is shown even if none are, so that it reveals nothing. */
 function hiddenGroups(request: PageRequest): Gap {
   return {
     what: 'Connectors and applications in groups that you may not describe',
@@ -67,7 +67,10 @@ function hiddenGroups(request: PageRequest): Gap {
   }
 }
 
-/** What has failed, and whether all else works. Without `isWhole` some workers could not be asked. */
+/**
+ * Summarizes what has failed, and whether everything else works. `isWhole` is false if some workers could not be
+ * reached.
+ */
 export function headline(all: readonly Program[], isWhole = true): string {
   const programs = all.filter(({ kind }) => kind !== 'readers')
   const failed = programs.filter(({ tone }) => tone === 'err')
@@ -90,7 +93,7 @@ export function headline(all: readonly Program[], isWhole = true): string {
   return `${first.name}${late}: ${first.tasks}.${!isWhole || all.some((one) => one !== first && one.tone === 'err') ? '' : ' Nothing else has failed.'}`
 }
 
-/** `5 connectors, 2 stream applications`. */
+/** Formats the totals, such as `5 connectors, 2 stream applications`. */
 function formatTotals(programs: readonly Program[]): string {
   const applications = programs.filter(({ kind }) => kind === 'application').length
   const connectors = programs.length - applications
@@ -166,13 +169,13 @@ function renderTable(
   </table>`
 }
 
-/** `orders and 2 more`. */
+/** Abbreviates a list of topics, such as `orders and 2 more`. */
 function topicsText([first, ...others]: readonly string[]): string {
   if (first === undefined) return ''
   return others.length === 0 ? first : `${first} and ${countText(others.length)} more`
 }
 
-/** The records that are written to these topics. */
+/** Formats the combined rate at which records are written to these topics. */
 function formatRate(names: readonly string[], { topics }: ClusterSnapshot): string {
   const known = names.flatMap((name) => topics.get(name)?.recordsPerSecond ?? [])
   if (known.length === 0) return ''

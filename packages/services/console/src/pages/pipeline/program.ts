@@ -1,13 +1,16 @@
-/** A program that writes or reads topics: a connector, a stream application, or a group of consumers or a producer (`readers`). */
+/**
+ * Anything that reads or writes topics: a connector, a stream application, a consumer group or a producer. The last two
+ * have the kind `readers`.
+ */
 export interface Program {
   readonly id: string
   readonly name: string
   readonly kind: 'source' | 'sink' | 'application' | 'readers'
-  /** The worst of its tasks. */
+  /** The severity of the program's worst task. */
   readonly tone: 'err' | 'warn' | ''
-  /** How its tasks are, in a few words. */
+  /** A short summary of the task states. */
   readonly tasks: string
-  /** What it is: `PostgreSQL`, `stream`, `program`. */
+  /** A short type label, such as `PostgreSQL`, `stream` or `program`. */
   readonly about: string
   readonly address: string
   readonly reads: readonly string[]

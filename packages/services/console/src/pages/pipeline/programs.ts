@@ -7,7 +7,7 @@ import { recentAcls, withAclWrites } from './acl-programs.ts'
 import { connectorUrl, connectorsFor, type FoundConnector } from './connectors.ts'
 import type { Program } from './program.ts'
 
-/** All programs that are known, the worst first, and what a missing permission hides of them. */
+/** Returns all known programs, worst first, with notes on what missing permissions hide. */
 export async function programsFor(
   request: PageRequest,
 ): Promise<{ readonly programs: readonly Program[]; readonly gaps: readonly Gap[] }> {
@@ -81,7 +81,7 @@ function connectorProgram(
   }
 }
 
-/** How a connector and its tasks are. */
+/** Summarizes the health of a connector and its tasks. */
 export function connectorHealth(connector: ConnectorState): Pick<Program, 'tone' | 'tasks'> {
   const { state, tasks } = connector
   const failed = failedTasks(connector).length
@@ -121,7 +121,7 @@ function groupProgram(group: GroupState, { topics, isApplication }: GroupFacts):
   }
 }
 
-/** Kafka Streams names the topics of an application so. */
+/** The suffixes of Kafka Streams' internal topics. */
 const INTERNAL = /-(?:changelog|repartition)$/
 
 function isOwn(topic: string, application: string): boolean {

@@ -21,7 +21,7 @@ const MAX_FIELDS = 60
 const MAX_DEPTH = 3
 const MAX_NAMES = 500
 
-/** What a statement can ask about a topic: its columns, and the fields that its newest records have. */
+/** Lists what a query can select from a topic: its columns, and the fields of its newest records. */
 export async function fieldsPane(request: PageRequest, topic: string | null): Promise<Markup> {
   const { query, snapshot } = request
   const names = [...snapshot.topics.values()].filter(({ isInternal }) => !isInternal).slice(0, MAX_NAMES)
@@ -101,7 +101,7 @@ function collect(value: unknown, path: readonly string[], types: Map<string, Set
   types.set(name, (types.get(name) ?? new Set()).add(typeOf(value)))
 }
 
-/** A field as a statement has it. */
+/** Formats a field path as a SQL expression. */
 function toExpression(path: readonly string[]): string {
   const isPlain = path.every((name) => /^\w+$/.test(name))
   const steps = isPlain ? path.join('.') : path.map((name) => `"${name.replaceAll('"', '\\"')}"`).join('.')

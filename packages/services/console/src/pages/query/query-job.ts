@@ -5,11 +5,11 @@ import { type Failure, toProblem } from '../failures.ts'
 import { Semaphore } from '../jobs/semaphore.ts'
 import type { Job } from '../jobs/visitor-jobs.ts'
 
-/** More rows would not be read on a page, and stay in the memory of the console. */
+/** Limits the result size, because the console keeps rows in memory and nobody reads more on a page. */
 const MAX_ROWS = 10_000
 const MAX_MS = 120_000
 
-/** Each query has a process with a copy of its records. */
+/** Limits concurrent queries, because each runs in its own process with a copy of its records. */
 const semaphore = new Semaphore(() => BUDGETS.parallelQueries)
 
 interface QueryJobOptions {
@@ -28,9 +28,9 @@ export class QueryJob implements Job {
   result: QueryResult | null = null
   problem: Pick<Failure, 'message' | 'fix'> | null = null
   tookMs: number | null = null
-  /** Whether other queries have all the memory. */
+  /** Whether the query is queued until other queries free up memory. */
   isWaiting = true
-  /** What has been read of each topic. */
+  /** The scan statistics of each topic. */
   readonly seen = new Map<string, ScanStats>()
   private readonly stopping = new AbortController()
 

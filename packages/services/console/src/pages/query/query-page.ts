@@ -20,10 +20,13 @@ import { fileOf, renderResult } from './query-result.ts'
 import { userRegistry } from '../schemas/user-schemas.ts'
 
 const GB = 1_000_000_000
-/** How much a query may read, by the value in the URL. */
+/** The selectable limits on the bytes that a query may read, keyed by their URL value. */
 const MAX_READ = { '1GB': GB, '10GB': 10 * GB, '100GB': 100 * GB } as const
 const MAX_CHARACTERS = 5_000
-/** The statement is part of the URL, which must fit in a request. Percent-encoding makes a character up to nine times as long. */
+/**
+ * The maximum length of the encoded statement, which must fit in a URL. Percent-encoding can make a character nine
+ * times as long.
+ */
 const MAX_OF_ADDRESS = 10_000
 const RUNNING_MS = 500
 
@@ -37,7 +40,7 @@ const queries = new VisitorJobs<QueryJob>({
   keptMs: 600_000,
 })
 
-/** An estimate has a process, too, but a small one for a moment. It does not wait for queries. */
+/** Estimates have their own semaphore. Their processes are small and short-lived, so they need not wait for queries. */
 const estimating = new Semaphore(() => BUDGETS.parallelQueries)
 
 /** Queries topics with SQL. Opening a URL shows the statement and its estimate; only the button runs it. */
@@ -135,7 +138,7 @@ async function estimateText(request: PageRequest, sql: string): Promise<Markup> 
   }
 }
 
-/** The size of one replica of all partitions. */
+/** Returns the size of a topic, counting one replica per partition. */
 function bytesOf({ snapshot }: PageRequest, topic: string): number | null {
   const partitions = snapshot.topics.get(topic)?.partitions
   return partitions === undefined || partitions.some(({ bytes }) => bytes === null)
@@ -175,7 +178,7 @@ function earlierQueries({ visitor, nowMs }: PageRequest, shown: QueryJob | null)
   </table>`
 }
 
-/** Begins a query. The result is only for the user who has begun it. */
+/** Starts a query. Only the user who started it can see the result. */
 export const startQuery: Change = { path: '/query', changesNothing: true, make: start }
 
 async function start(request: ChangeRequest): Promise<ChangeResult> {

@@ -13,7 +13,7 @@ import { buildUrl, type PageRequest, type PageView } from '../page.ts'
 import { renderNotes } from '../result-notes.ts'
 import type { QueryJob } from './query-job.ts'
 
-/** The rows of a statement with what was read for them, or how far it is. */
+/** Renders a query's rows and scan statistics, or its progress while it runs. */
 export function renderResult(job: QueryJob, query: PageRequest['query']): Markup {
   const { result, problem, isRunning } = job
   if (isRunning)
@@ -65,7 +65,7 @@ function isNumber(value: SqlValue): boolean {
   return typeof value === 'number' || typeof value === 'bigint'
 }
 
-/** From which records a result comes, because it is only right for these. */
+/** Describes which records were scanned, since the result applies only to those. */
 function seenText(seen: readonly ScanStats[]): string {
   if (seen.length === 0) return 'without a topic'
   return seen
@@ -77,7 +77,7 @@ function seenText(seen: readonly ScanStats[]): string {
     .join('; ')
 }
 
-/** Rows stay one line high. */
+/** Cells are truncated to this length, so that each row fits on one line. */
 const MAX_CHARACTERS = 100
 const MAX_HINT = 1_000
 

@@ -13,7 +13,7 @@ import { undeletePanel, undeleteUrl } from './undelete.ts'
 const TITLE = 'Restore points'
 const MAX_CHANGES = 1_000
 const MAX_DELETED = 20
-/** Each view lists the bucket. */
+/** The page refreshes rarely, because each view lists the bucket. */
 const REFRESH_MS = 60_000
 
 /** The restore points in the bucket, and the deleted topics that they can bring back. */
@@ -60,7 +60,7 @@ async function show(request: PageRequest): Promise<PageView> {
   }
 }
 
-/** The newest point is the first. */
+/** Reads the restore points, newest first. */
 async function readPoints({ visitor, signal }: PageRequest): Promise<ReadResult<RestorePoint>> {
   try {
     return await tryRead(

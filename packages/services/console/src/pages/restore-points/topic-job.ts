@@ -13,12 +13,15 @@ const JOBS = new VisitorJobs<TopicJob>({
   keptMs: 0,
 })
 
-/** Makes the change, and resolves with what the page says about it. */
+/** Performs the change, and resolves with the message to show. */
 type Work = (onProgress: (progress: string) => void) => Promise<Markup>
 
-/** A deletion or an undelete, which copies records to or from the bucket for longer than a browser waits. */
+/**
+ * A topic deletion or undelete. It runs in the background, because copying records to or from the bucket can outlast a
+ * browser request.
+ */
 export class TopicJob implements Job {
-  /** For example `Deleting topic orders`. */
+  /** The job's heading, such as `Deleting topic orders`. */
   readonly title: string
   private progress = ''
   private outcome: Markup | null = null
@@ -40,7 +43,7 @@ export class TopicJob implements Job {
     return this.outcome === null
   }
 
-  /** The change must finish even if nobody watches it. */
+  /** Does nothing, because the change must finish even if nobody is watching. */
   stop(): void {}
 
   render(): Markup {
@@ -54,7 +57,7 @@ export class TopicJob implements Job {
   }
 }
 
-/** Starts a job, unless a form that was sent twice has started it already. */
+/** Starts a job, unless it is already running because its form was submitted twice. */
 export function startJob(visitor: Visitor, title: string, work: Work): void {
   if (jobsOf(visitor).some((job) => job.isRunning && job.title === title)) return
   JOBS.add(visitor, title, new TopicJob(title, work))

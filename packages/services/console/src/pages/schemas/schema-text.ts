@@ -1,14 +1,17 @@
-/** The text of a schema for users. JSON gets line breaks; its numbers and texts stay as they are written, also those that JavaScript cannot hold. */
+/**
+ * Formats a schema for display. JSON is indented without being parsed, so literals stay exactly as written, even
+ * numbers that JavaScript would round.
+ */
 export function schemaText({ type, schema }: { readonly type: string; readonly schema: string }): string {
   return type === 'PROTOBUF' ? schema.trimEnd() : indentedJson(schema)
 }
 
 const TOKENS = /"(?:[^"\\]|\\.)*"|[[\]{},:]|[^\s[\]{},:"]+/g
 
-/** The indentation of a deep schema can need thousands of times as much as the schema itself. */
+/** Limits the indented text, which for a deeply nested schema can be thousands of times larger than the schema. */
 const MAX_CHARACTERS = 4_000_000
 
-/** JSON with line breaks; as it is if that would be too long. */
+/** Indents JSON, or returns it unchanged if the result would be too long. */
 export function indentedJson(text: string): string {
   const tokens = text.match(TOKENS) ?? []
   let indent = ''

@@ -11,7 +11,7 @@ import { subjectFilter } from './user-schemas.ts'
 const MAX_VERSIONS = 100
 const ALIAS_FIX = 'It is an alias. Viewing it requires the describe permission on the topic of the subject behind it.'
 
-/** A version of a subject, and what is different from another one. */
+/** Shows a version of a subject, and its differences from another version. */
 export const subjectPage: Page = { path: '/schemas/:subject', menuItem: 'schemas', show: view }
 
 async function view(request: PageRequest): Promise<PageView> {
@@ -32,7 +32,7 @@ async function view(request: PageRequest): Promise<PageView> {
     other === null ? null : registry.admin.schema(subject, other),
     readCompatibility(registry, subject),
   ])
-  // The name may be an alias, which gives no permission on the subject behind it.
+  // Check the resolved subject too. The name may be an alias, which grants no access to its target.
   if (!sees(schema.subject) || (compared !== null && !sees(compared.subject))) throw hidden(subject, ALIAS_FIX)
   const warnings = compared === null ? [] : await warningsBetween(registry, [schema, compared])
   const topic = topicOfSubject(subject, snapshot)
@@ -58,7 +58,7 @@ async function view(request: PageRequest): Promise<PageView> {
   }
 }
 
-/** The newest first. */
+/** Returns a subject's version numbers, newest first. */
 async function readVersions({ admin }: SchemaRegistry, subject: string): Promise<readonly number[]> {
   const versions = await admin.versions(subject).catch((error: unknown) => {
     if (error instanceof RegistryError && error.status === 404)
@@ -87,18 +87,21 @@ function before(versions: readonly number[], version: number): number | null {
   return versions.find((one) => one < version) ?? null
 }
 
-/** Null if the registry does not report it. */
+/** Returns a subject's compatibility level, or null if the registry does not report it. */
 function readCompatibility({ admin }: SchemaRegistry, subject: string): Promise<string | null> {
   return admin.compatibility(subject).catch(() => null)
 }
 
-/** What the later version can break although it is compatible. Only Millrace's registry reports this. */
+/**
+ * Returns warnings about changes that are compatible but can still break applications. Only Millrace's registry reports
+ * them.
+ */
 async function warningsBetween(
   { admin }: SchemaRegistry,
   [one, other]: readonly [RegisteredSchema, RegisteredSchema],
 ): Promise<readonly SchemaWarning[]> {
   const [{ version }, { subject, type, schema, references }] = one.version < other.version ? [one, other] : [other, one]
-  // The versions can be shown without it.
+  // Ignore errors, because the page works without the warnings.
   const verdict = await admin.checkCompatibility(subject, { type, schema, references }, { version }).catch(() => null)
   return verdict?.warnings ?? []
 }

@@ -17,7 +17,7 @@ export interface SubjectState {
 const FRESH_MS = 10_000
 /** How long a page waits for a new list before it shows the cached one. */
 const WAIT_MS = 1_000
-/** An older list is not shown. */
+/** The maximum age of a cached list that is still shown. */
 const KEPT_MS = 60_000
 
 type Latest = Omit<SubjectState, 'topic'>
@@ -42,7 +42,7 @@ export function requireRegistry(request: PageRequest): SchemaRegistry {
 
 /** All subjects that the user may see. */
 export async function listSubjects(request: PageRequest): Promise<readonly SubjectState[]> {
-  // A list that the registry has filtered for the user reflects the ACLs of that moment.
+  // A list that the registry filtered for this user expires sooner, because their ACLs may change.
   const keptMs = request.visitor.schemas?.authorizesUser === true ? FRESH_MS : KEPT_MS
   const all = await readLatest(requireRegistry(request), request.nowMs, keptMs)
   const sees = await subjectFilter(request)
@@ -51,7 +51,10 @@ export async function listSubjects(request: PageRequest): Promise<readonly Subje
     .map((subject) => ({ ...subject, topic: topicOfSubject(subject.name, request.snapshot) }))
 }
 
-/** For a large registry this takes seconds, so users see a list that is younger than `keptMs` while it is reloaded. */
+/**
+ * Reads the latest version of every subject. That takes seconds for a large registry, so a cached list younger than
+ * `keptMs` is served during a reload.
+ */
 async function readLatest(registry: SchemaRegistry, nowMs: number, keptMs: number): Promise<readonly Latest[]> {
   const last = lists.get(registry)
   const known = last !== undefined && Math.abs(nowMs - last.atMs) < keptMs ? last : undefined
@@ -70,8 +73,8 @@ async function readLatest(registry: SchemaRegistry, nowMs: number, keptMs: numbe
 }
 
 /**
- * Subjects are named `TOPIC-key`, `TOPIC-value` or `TOPIC-RECORD`; those that are named after a record alone belong to no topic. Only the last part is taken off:
- * `shop-bank-value` is of `shop-bank`, also for users who only see `shop`.
+ * Returns the topic of a subject named `TOPIC-key`, `TOPIC-value` or `TOPIC-RECORD`, or null. Only the last part is
+ * removed, so `shop-bank-value` is never attributed to `shop`, even for a user who sees only that topic.
  */
 export function topicOfSubject(subject: string, { topics }: Pick<ClusterSnapshot, 'topics'>): string | null {
   const topic = subject.slice(0, Math.max(0, subject.lastIndexOf('-')))

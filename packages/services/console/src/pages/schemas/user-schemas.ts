@@ -7,18 +7,21 @@ type Request = Pick<PageRequest, 'visitor' | 'cluster' | 'log'>
 
 const authorizers = new WeakMap<ConsoleCluster, ClusterAuthorizer>()
 
-/** The registry as the user of a request reaches it; null if the console has none. Pages use no other. */
+/**
+ * Returns the registry client for this user, or null if the console has none. Pages must not use any other registry
+ * client.
+ */
 export function userRegistry({ visitor, cluster }: Omit<Request, 'log'>): SchemaRegistry | null {
   return visitor.schemas?.registry ?? cluster.schemas ?? null
 }
 
 /**
- * Which of the subjects that `userRegistry` returns the user may see. A registry that knows the cluster's users has already decided. For one that is open,
- * or has users of its own, the console makes the decision with the registry's code.
+ * Returns a filter for the subjects that the user may see. A registry that knows the cluster's users filters them
+ * itself. For any other registry, the console applies the ACLs with the registry server's authorizer.
  */
 export async function subjectFilter({ visitor, cluster, log }: Request): Promise<(subject: string) => boolean> {
   if (visitor.name === null || visitor.schemas?.authorizesUser === true) return () => true
-  // Most consoles never need this package.
+  // Loaded lazily, because most consoles never need this package.
   const { authorizerSettings, ClusterAuthorizer, hasPermission } = await import('@millrace/registry-server')
   const settings = authorizerSettings(cluster.authorizerProperties ?? new Map())
   const authorizer = authorizers.get(cluster) ?? new ClusterAuthorizer({ client: cluster.client, log, settings })

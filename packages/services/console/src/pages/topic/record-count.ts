@@ -1,6 +1,6 @@
 import type { TopicState } from '@millrace/diagnostics'
 
-/** The number of offsets in a topic; null if those of a partition are unknown. */
+/** Returns the number of offsets in a topic, or null if any partition's offsets are unknown. */
 export function countRecords({ partitions }: Pick<TopicState, 'partitions'>): number | null {
   let count = 0
   for (const { startOffset, endOffset } of partitions) {

@@ -1,13 +1,15 @@
 import { sizeText } from '@millrace/base'
 import type { TopicState } from '@millrace/diagnostics'
 
-/** The sum over a topic's partitions; null without tiered storage. */
+/** Sums a topic's uploaded or pending bytes, or returns null if it is not tiered. */
 export function sumRemoteBytes({ partitions }: TopicState, of: 'bytes' | 'pendingBytes' = 'bytes'): number | null {
   if (partitions.every(({ remote }) => remote === undefined)) return null
   return partitions.reduce((sum, { remote }) => sum + (remote?.[of] ?? 0), 0)
 }
 
-/** `3 GB remote`, or `3 GB remote, 1 GB to upload (75% done)`; null without tiered storage. */
+/**
+ * Formats a topic's remote size, such as `3 GB remote, 1 GB to upload (75% done)`. Returns null if it is not tiered.
+ */
 export function remoteText(topic: TopicState): string | null {
   const [bytes, pending] = [sumRemoteBytes(topic), sumRemoteBytes(topic, 'pendingBytes') ?? 0]
   if (bytes === null) return null

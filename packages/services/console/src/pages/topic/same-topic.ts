@@ -2,7 +2,7 @@ import type { TopicState } from '@millrace/diagnostics'
 import { type ChangeRequest, PageError } from '../page.ts'
 import { resolveTopic } from './topic-frame.ts'
 
-/** The topic that a form was filled in for. Another one can have its name now: then nothing is changed. */
+/** Returns the topic that a form was filled in for. Rejects if the topic has been recreated since. */
 export async function sameTopic(request: ChangeRequest): Promise<TopicState> {
   const { form, params, visitor } = request
   const name = params['topic'] ?? ''
@@ -13,6 +13,6 @@ export async function sameTopic(request: ChangeRequest): Promise<TopicState> {
       `Topic ${name} was recreated since you opened the page.`,
       'Nothing was changed. Look at the new topic first.',
     )
-  // The snapshot may still have the one before.
+  // Use the current ID, because the snapshot may still have an earlier topic with this name.
   return { ...(await resolveTopic(request)), id: topicId }
 }

@@ -25,12 +25,12 @@ const TABS = {
 
 export type TopicTab = keyof typeof TABS
 
-/** The topic that a URL names. One that was created after the snapshot is asked of the cluster. */
+/** Returns the topic in the URL. If it is newer than the snapshot, it is read from the cluster. */
 export async function resolveTopic({ params, snapshot, visitor }: PageRequest): Promise<TopicState> {
   const { topic: name = '' } = params
   const known = snapshot.topics.get(name)
   if (known !== undefined) return known
-  // A request for a schedule topic would create it.
+  // Do not describe a schedule topic, because that request would create it.
   const found = scheduleTarget(name) === null ? await visitor.client.admin.describeTopic(name).catch(() => null) : null
   if (found === null) throw unknownTopic(name, snapshot)
   return {
@@ -66,12 +66,14 @@ function unknownTopic(name: string, { topics, findings }: ClusterSnapshot): Page
   return new PageError(404, `There is no topic ${name}, or you may not see it.`, fix)
 }
 
-/** Where the messages of a topic are. At `/topics/new` topics are created. */
+/**
+ * Returns the path of a topic's messages. A topic named `new` needs a longer one, because `/topics/new` creates topics.
+ */
 export function messagesPath(topic: string): readonly string[] {
   return topic === 'new' ? ['topics', topic, 'messages'] : ['topics', topic]
 }
 
-/** Puts the name of the topic, its figures and its tabs above a tab. */
+/** Wraps a tab's content with the topic's name, statistics and tab bar. */
 export function topicView(
   topic: TopicState,
   { snapshot }: PageRequest,
@@ -88,7 +90,10 @@ export function topicView(
   }
 }
 
-/** `12 partitions, 3 replicas · 335 GB on disks · 36 records/s · kept 30 days`. What is not known is left out. */
+/**
+ * Formats a topic's known statistics, such as `12 partitions, 3 replicas · 335 GB on disks · 36 records/s · kept 30
+ * days`.
+ */
 function formatStats(topic: TopicState): string {
   const { partitions, bytesOnDisks, recordsPerSecond, writtenPerSecond, settings } = topic
   const replicas = partitions[0]?.replicas.length ?? 0

@@ -10,11 +10,10 @@ import { raisePartitions } from './partitions/raise-partitions.ts'
 import { scheduledPage } from './scheduled/scheduled-page.ts'
 import { changeSetting, settingsPage } from './settings/settings-page.ts'
 
-/** The pages of one topic, and that of a new one. */
 export const TOPIC_PAGES: readonly Page[] = [
   newTopicPage,
   messagesPage,
-  // A topic with the name `new` is only found here.
+  // A topic named `new` needs this route, because `/topics/new` creates topics.
   { ...messagesPage, path: '/topics/:topic/messages' },
   partitionsPage,
   consumersPage,
@@ -23,7 +22,6 @@ export const TOPIC_PAGES: readonly Page[] = [
   topicAccessPage,
 ]
 
-/** What users can change about topics. */
 export const TOPIC_CHANGES: readonly Change[] = [
   createTopic,
   deleteTopic,

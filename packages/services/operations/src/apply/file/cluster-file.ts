@@ -4,7 +4,7 @@ import type { FileLocation } from '../types.ts'
 
 /** Options of `loadClusterFile`. */
 export interface LoadOptions {
-  /** The variables that secrets refer to. Default: `process.env`. */
+  /** The environment variables that secrets refer to. Default: `process.env`. */
   readonly env?: Readonly<Record<string, string | undefined>>
 }
 
@@ -14,13 +14,13 @@ export interface Located {
 
 /** A reference to a secret. The value is behind a function, so that logging a file does not print it. */
 export interface Secret extends Located {
-  /** Such as `the variable DB_PASSWORD`. */
+  /** Where the secret comes from, such as `the variable DB_PASSWORD`. */
   readonly source: string
-  /** Null if it is missing or empty. */
+  /** Returns the secret's value, or null if it is missing or empty. */
   read(): string | null
 }
 
-/** Null removes a setting. */
+/** Settings by name. A null value removes the setting. */
 export type Settings<T = string> = ReadonlyMap<string, Located & { readonly value: T | null }>
 
 export interface TopicSpec extends Located {
@@ -67,7 +67,7 @@ export interface VersionSpec extends Located {
 export interface SubjectSpec extends Located {
   /** The compatibility level of the subject, if the file declares it. */
   readonly compatibility?: CompatibilityLevel | undefined
-  /** The oldest first. */
+  /** The subject's schema versions, oldest first. */
   readonly versions: readonly VersionSpec[]
 }
 
@@ -83,14 +83,14 @@ export interface Section<Spec, Deletion = Located> {
 
 /** The validated content of a cluster file, or of a directory of them. */
 export interface ClusterFile {
-  /** The empty prefix owns everything. */
+  /** The name prefixes of the resources that the file owns. The empty prefix matches everything. */
   readonly owns: readonly string[]
   readonly applications: readonly Application[]
   readonly topics: Section<TopicSpec>
   readonly groups: Section<Located & { readonly configs: Settings }>
   readonly users: Section<UserSpec>
   readonly quotas: Section<QuotaSpec>
-  /** Includes the ACLs of the applications. */
+  /** The file's ACLs, including those derived from its applications. */
   readonly acls: Section<AclSpec, AclSpec>
   readonly schemas: Section<SubjectSpec>
   readonly connectors: Section<ConnectorSpec>

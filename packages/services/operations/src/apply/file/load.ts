@@ -10,7 +10,7 @@ import type { ReadContext, ShapeValue } from './shapes.ts'
 
 export const MAX_BYTES = 4 * 1024 * 1024
 const IGNORED = /^(\..*|node_modules)$/
-/** Where schemas are kept, also those that no file refers to. */
+/** Matches the paths of JSON files that count as schemas, even if no cluster file refers to them. */
 const SCHEMA_PATH = /(^|[/\\])schemas[/\\].*\.json$|\.schema\.json$/i
 
 type Document = ShapeValue<typeof DOCUMENT>
@@ -37,7 +37,7 @@ export function load(path: string, { env = process.env }: LoadOptions): ClusterF
     referenced.has(resolve(file)) ? [] : (problems.capture(() => readDocuments(file)) ?? []),
   )
   problems.throwIfAny()
-  // An empty file is more often the output of a failed command than an intention.
+  // Reject an empty file: it is usually the output of a failed command.
   if (documents.length === 0)
     throw new MillraceError('CONFIG_INVALID', `${path} has no YAML or JSON content.`, {
       fix: 'To start from the present state, run millrace export.',
@@ -57,7 +57,7 @@ function isOtherJson(text: string): boolean {
   }
 }
 
-/** JSON files are last, because they may turn out to be the schemas or secrets of the others. */
+/** Lists the files to load. JSON files come last, because an earlier file may refer to them as schemas or secrets. */
 function findFiles(path: string): readonly string[] {
   const files = isDirectory(path) ? listDirectory(path) : [path]
   return files.toSorted((a, b) => Number(/\.json$/i.test(a)) - Number(/\.json$/i.test(b)))
@@ -75,7 +75,7 @@ function isDirectory(path: string): boolean {
   return statSync(path, { throwIfNoEntry: false })?.isDirectory() === true
 }
 
-/** Reads no more than the limit, also from a pipe, whose size is unknown. */
+/** Reads a file up to the size limit. The limit also holds for a pipe, whose size is not known in advance. */
 function readText(file: string, { at }: Located, buffer: Buffer): string {
   let length = 0
   let descriptor: number | undefined

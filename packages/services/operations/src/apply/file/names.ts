@@ -1,10 +1,10 @@
-// The names under which a file and a cluster are compared.
+// Canonical resource names, used to match the entries of a file with the resources of a cluster.
 import { SCHEMAS_TOPIC } from '@millrace/base'
 import type { Acl, QuotaEntity } from '@millrace/client'
 
 export const CLUSTER_RESOURCE = 'kafka-cluster'
 
-/** The key in a file for each type of named resource. */
+/** Pairs each named ACL resource type with its key in a cluster file. */
 export const ACL_RESOURCE_KEYS = [
   ['topic', 'topic'],
   ['group', 'group'],
@@ -18,7 +18,7 @@ function quote(name: string): string {
   return /^[\w.:*@-]+$/.test(name) ? name : JSON.stringify(name)
 }
 
-/** As in `allow User:ann to read topic orders`. */
+/** Returns the name of an ACL, such as `allow User:ann to read topic orders`. */
 export function aclName({
   permission,
   principal,
@@ -41,7 +41,7 @@ export function toUser(principal: string): string {
   return toPrincipal(user) === principal ? user : principal
 }
 
-/** As in `user ann, clientId (default)`. */
+/** Returns the name of a quota entity, such as `user ann, clientId (default)`. */
 export function quotaName(entity: QuotaEntity): string {
   return (['user', 'clientId', 'ip'] as const)
     .flatMap((key) =>

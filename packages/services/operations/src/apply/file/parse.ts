@@ -1,5 +1,5 @@
-// Parses YAML, and thereby JSON, into nodes with their lines. Every scalar stays the text that was written: the format decides what is a number or a
-// boolean, so `no`, `007` and `1e3` are never converted by accident.
+// Parses YAML (and so JSON) into nodes with line numbers. Scalars stay text until the file format gives them a type, so
+// `no`, `007` and `1e3` are never converted by accident.
 import { countText } from '@millrace/base'
 import {
   Composer,
@@ -18,7 +18,7 @@ import type { FileLocation } from '../types.ts'
 import { FileProblem } from './problems.ts'
 
 const MAX_DEPTH = 32
-/** Each use of an alias counts with all that it stands for. */
+/** The maximum number of values in a file, counted with all YAML aliases expanded. */
 const MAX_VALUES = 1_000_000
 
 type Content =
@@ -26,16 +26,16 @@ type Content =
   | { readonly type: 'list'; readonly items: readonly Node[] }
   | { readonly type: 'map'; readonly entries: ReadonlyMap<string, Node> }
 
-/** A value in a map has the location of its key. */
+/** A parsed value with its location. For a value in a map, this is the location of its key. */
 export type Node = Content & { readonly at: FileLocation }
 
 type Locate = (offset: number) => FileLocation
 
-/** The documents of a file. Throws `FileProblem`. */
+/** Parses the YAML documents of a file. Throws `FileProblem`. */
 export function parseDocuments(file: string, text: string): readonly Node[] {
   const lines = new LineCounter()
   const locate: Locate = (offset) => ({ file, line: lines.linePos(offset).line })
-  // The library's check for duplicate keys takes quadratic time.
+  // Disable the library's check for duplicate keys, which takes quadratic time.
   const composer = new Composer({ schema: 'failsafe', uniqueKeys: false })
   const converter = new Converter(locate)
   return Array.from(composer.compose(tokenize(text, lines, locate)), ({ errors: [error], contents }) => {
@@ -44,7 +44,7 @@ export function parseDocuments(file: string, text: string): readonly Node[] {
   })
 }
 
-/** Checks the depth while it reads, because composing is recursive. */
+/** Tokenizes YAML and rejects deep nesting, which would overflow the stack of the recursive composer. */
 function* tokenize(text: string, lines: LineCounter, locate: Locate): Generator<CST.Token> {
   const parser = new Parser(lines.addNewLine)
   lines.addNewLine(0)
@@ -54,7 +54,7 @@ function* tokenize(text: string, lines: LineCounter, locate: Locate): Generator<
         throw new FileProblem(locate(token.offset), `${token.message}. Check the indentation and the brackets.`)
       yield token
     }
-    // The stack also has the document and the current scalar.
+    // Allow two extra stack entries, for the document and the current scalar.
     if (parser.stack.length > MAX_DEPTH + 2)
       throw new FileProblem(locate(parser.offset), `The file is nested more than ${MAX_DEPTH} levels deep.`)
   }
@@ -64,7 +64,7 @@ function* tokenize(text: string, lines: LineCounter, locate: Locate): Generator<
 function syntaxMessage({ code, message }: YAMLError): string {
   if (code === 'TAB_AS_INDENT') return 'The line is indented with a tab. Use spaces.'
   if (code === 'BAD_ALIAS') return 'A value that begins with * or & needs quotes, as in "*".'
-  // After a colon, the library quotes the source, which could be a password.
+  // Cut the message at the colon. The rest quotes the file, and could reveal a password.
   return `${message.replace(/(?<=\w): .*/s, '')}.`
 }
 

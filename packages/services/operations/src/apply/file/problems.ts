@@ -28,7 +28,7 @@ export class Problems {
     this.#record(`${locationText(at)}: ${message}`)
   }
 
-  /** Returns undefined if `work` throws a `FileProblem`. */
+  /** Runs `work`. If it throws a `FileProblem`, records the problem and returns undefined. */
   capture<T>(work: () => T): T | undefined {
     try {
       return work()

@@ -1,11 +1,12 @@
-// The language in which format.ts declares the file. A shape validates and converts a node, and describes itself as a JSON Schema.
+// Shapes are the building blocks with which format.ts declares the file format. A shape validates and converts a YAML
+// node, and describes itself as a JSON Schema.
 import { nearestName } from '@millrace/base'
 import type { Located, LoadOptions } from './cluster-file.ts'
 import type { Node } from './parse.ts'
 import { FileProblem, type Problems } from './problems.ts'
 
 export interface JsonSchema {
-  /** The type in words, for messages and the reference. */
+  /** A readable name of the type, for error messages and the reference docs. */
   readonly title?: string
   readonly description?: string
   readonly properties?: Readonly<Record<string, JsonSchema>>
@@ -23,7 +24,10 @@ export interface ReadContext extends Required<LoadOptions> {
 
 export interface Shape<T> {
   readonly schema: JsonSchema
-  /** Throws `FileProblem`, or adds problems to the context; the result is then incomplete. `key` names the value in messages. */
+  /**
+   * Validates and converts a node, which error messages call `key`. For invalid input, either throws `FileProblem`, or
+   * adds problems to the context and returns an incomplete result.
+   */
   read(node: Node, key: string, context: ReadContext): T
 }
 
@@ -37,7 +41,7 @@ export function isEmpty(node: Node): boolean {
   return node.type === 'scalar' && !node.isQuoted && node.text === ''
 }
 
-/** Messages do not repeat the value, which could be a misplaced secret. */
+/** A shape for a scalar. Its error messages omit the value, which could be a misplaced secret. */
 function scalar<T>(
   schema: JsonSchema,
   parse: (text: string) => T | undefined,
@@ -70,7 +74,7 @@ export function integer(maximum = 2 ** 31 - 1): Shape<number> {
   )
 }
 
-/** Ignores case and separators, so that Kafka's `DescribeConfigs` is `describe-configs`. */
+/** A shape for an enum. It ignores case and separators, so Kafka's `DescribeConfigs` matches `describe-configs`. */
 export function oneOf<const T extends string>(names: readonly T[]): Shape<T> {
   const normalize = (name: string): string => name.toLowerCase().replaceAll(/[-_]/g, '')
   const known = new Map(names.map((name) => [normalize(name), name]))
@@ -125,7 +129,7 @@ function entries(node: Node, key: string): ReadonlyMap<string, Node> {
   throw new FileProblem(node.at, `${key} must be a map. Write each entry as "name: value", without a dash.`)
 }
 
-/** A map with any keys. `properties` are those that editors offer. */
+/** A shape for a map with arbitrary keys. `properties` lists the keys that editors suggest. */
 export function map<T>(value: Shape<T>, properties?: JsonSchema['properties']): Shape<ReadonlyMap<string, T>> {
   return {
     schema: {
@@ -144,7 +148,9 @@ export function map<T>(value: Shape<T>, properties?: JsonSchema['properties']): 
   }
 }
 
-/** `synonyms` are the names that other tools have for the key. They are suggested, not accepted. */
+/**
+ * A field of an object. `synonyms` are other tools' names for its key, used only to suggest the right key in errors.
+ */
 type Field = readonly [shape: Shape<unknown>, description: string, ...synonyms: string[]]
 type Fields = Readonly<Record<string, Field>>
 type Values<F extends Fields> = { readonly [K in keyof F]: ShapeValue<F[K][0]> }
@@ -183,6 +189,6 @@ export function object<const F extends Fields, const R extends keyof F & string 
 
 function unknownKey(name: string, known: ReadonlyMap<string, Field>): string {
   const meant = [...known].find(([, field]) => field.includes(name, 2))?.[0] ?? nearestName(name, known.keys())
-  // Without a space after its colon, a key includes the value.
+  // YAML reads `key:value` without a space as one key, so cut off the value before printing it.
   return `Unknown key "${name.replace(/([:=]).*/s, '$1…')}".${suggestion(meant) || ` The keys are ${[...known.keys()].join(', ')}.`}`
 }

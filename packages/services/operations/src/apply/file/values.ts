@@ -1,4 +1,4 @@
-// The shapes of settings and secrets, and the spelling in which settings are compared.
+// The shapes of settings and secrets, and the canonical form in which setting values are compared.
 import { nearestName, settingValue } from '@millrace/base'
 import type { ConfigKey } from '@millrace/settings'
 import { isSecretSetting } from '../../secret-settings.ts'
@@ -21,7 +21,7 @@ const INTEGER = [
   /^-?(0|[1-9]\d*)$/,
   'an integer without leading zeros or an exponent, or have a unit, as in 7d or 10MB',
 ] as const
-/** Only the syntax is checked here. The cluster checks ranges, which differ between versions. */
+/** The syntax of each setting type. Ranges differ between versions, so they are left to the cluster to check. */
 const SYNTAX: Readonly<Record<string, readonly [pattern: RegExp, expected: string]>> = {
   boolean: [/^(true|false)$/i, 'true or false'],
   double: [/^-?(0|[1-9]\d*)(\.\d+)?(e[-+]?\d{1,2})?$/i, 'a number without leading zeros'],
@@ -29,7 +29,10 @@ const SYNTAX: Readonly<Record<string, readonly [pattern: RegExp, expected: strin
   long: INTEGER,
 }
 
-/** Equal values have the same result: `TRUE` and `true`, `0.50` and `0.5`, `delete, compact` and `compact,delete`. */
+/**
+ * Normalizes a setting value for comparison, so that `TRUE` equals `true`, `0.50` equals `0.5`, and `delete, compact`
+ * equals `compact,delete`.
+ */
 export function canonicalValue(keys: SettingKeys, key: string, written: string): string {
   const type = keys.get(key)?.type
   const value = written.trim()
@@ -42,7 +45,7 @@ export function canonicalValue(keys: SettingKeys, key: string, written: string):
 
 const SETTING: JsonSchema = { type: ['string', 'number', 'boolean', 'array', 'null'] }
 
-/** Joins a list with commas, and converts durations and sizes. */
+/** Reads a setting's value as text. Lists are joined with commas, and durations and sizes become numbers. */
 function readSetting(node: Node, key: string): string | null {
   if (isNull(node)) return null
   if (isEmpty(node))
@@ -59,7 +62,10 @@ function readSetting(node: Node, key: string): string | null {
   throw new FileProblem(node.at, `The value of ${key} ${value.problem}. ${value.fix}`)
 }
 
-/** An unknown setting that resembles no known one is left for the cluster to check, which may be another vendor's. */
+/**
+ * A shape for a map of settings. An unknown name is rejected only if it looks like a typo, because another vendor's
+ * cluster may support it.
+ */
 export function settings(keys: SettingKeys): Shape<Settings> {
   const read = (node: Node, key: string): string | null => {
     const meant = keys.has(key) ? null : nearestName(key, keys.keys(), 2)

@@ -100,7 +100,7 @@ function owners({ principal, resourceType, resourceName }: Acl): readonly string
 function exportSubject({ principal, resourceType, resourceName, patternType, host }: Acl): object {
   const key = ACL_RESOURCE_KEYS.find(([, type]) => type === resourceType)?.[0]
   const prefixed = patternType === 'prefixed'
-  // A file cannot have both `prefixed` and a final *, so a second one marks the prefix.
+  // A file cannot combine `prefixed` with a name that ends in `*`, so such a prefix is written with a second `*`.
   const needsStar = prefixed && resourceName.endsWith('*')
   return {
     user: toUser(principal),
@@ -117,7 +117,7 @@ const CREATE: Operation<Acl> = {
 }
 
 const DELETE: Operation<Acl> = {
-  // The controller compares each filter with all ACLs.
+  // Keep batches small, because the controller compares each filter with all ACLs.
   batchSize: 100,
   check: checkAlterCluster,
   run: async ({ admin }, items) => void (await admin.acls.delete(items, LONG_TIMEOUT)),

@@ -1,4 +1,4 @@
-// What the settings of topics and groups, and the limits of quotas, have in common.
+// Code shared by topic settings, group settings and quota limits.
 import { nearestName, toChunks } from '@millrace/base'
 import type { Admin, ConfigEntry } from '@millrace/client'
 import { LONG_TIMEOUT } from '../../cluster-view.ts'
@@ -44,7 +44,10 @@ export function overrides(entries: readonly ConfigEntry[] = []): Map<string, str
   )
 }
 
-/** A value that is only inherited differs from the same one in the file, because the default can change. */
+/**
+ * Compares the current overrides with the file. An inherited value counts as a difference even if it equals the file's
+ * value, because the default can change.
+ */
 export function diffSettings(
   keys: SettingKeys,
   current: ReadonlyMap<string, string>,
@@ -53,7 +56,7 @@ export function diffSettings(
 ): FieldChange[] {
   return [...(wanted ?? [])].flatMap(([name, { value: to, at }]) => {
     const from = current.get(name) ?? null
-    // Nothing is sent for such a setting, so the cluster cannot report the typo.
+    // Removing a setting that is not set sends no request, so a typo in its name must be caught here.
     const meant = from === null && to === null && !keys.has(name) ? nearestName(name, keys.keys()) : null
     if (meant !== null) problems.add(at, `Unknown setting "${name}".${suggestion(meant)}`)
     const isSame =

@@ -67,18 +67,23 @@ function isSecret(value: string | Secret | null): value is Secret {
   return typeof value === 'object' && value !== null
 }
 
-/** Millrace's workers hide a password, but show the URL around it. */
+/**
+ * Compares a stored connector setting with the file's value. Millrace's workers hide passwords, but the rest of a URL
+ * that contains one can still be compared.
+ */
 function compare(stored: string | undefined, value: string | Secret | null): 'same' | 'different' | 'unknown' {
   if (stored === undefined || value === null) return (stored ?? null) === value ? 'same' : 'different'
   const wanted = isSecret(value) ? value.read() : value
   if (wanted === null) return 'unknown'
   if (wanted === stored) return 'same'
-  // A worker would show a reference to one of its config providers.
+  // Workers never hide a config provider reference, so a hidden value cannot be equal to such a reference.
   const isReference = stored === HIDDEN ? /^\$\{[^}]*\}$/.test(wanted) : !isSecret(value)
   return hiddenPattern(stored).test(wanted) && !isReference ? 'unknown' : 'different'
 }
 
-/** Matches the values that a worker may show as `shown`. A hidden parameter of a URL ends before the next one. */
+/**
+ * Returns a pattern for the values that a worker would redact to `shown`. In a URL, a hidden part covers one parameter.
+ */
 function hiddenPattern(shown: string): RegExp {
   const parts = shown.split(HIDDEN).map((part) => part.replaceAll(/[\\^$.*+?()[\]{}|]/g, '\\$&'))
   const pattern = parts.reduce((before, part) => `${before}${before.endsWith('=') ? '[^&;,\\s]+' : '[^]*'}${part}`)
@@ -98,7 +103,8 @@ function planConnector(
     result: compare(stored?.get(key), value),
   })).filter(({ result }) => result !== 'same')
   if (stored !== undefined && changed.length === 0) return
-  // A value that is not a secret is changed by editing the file, and nobody would think of --update-secrets then.
+  // Always rewrite hidden values that are literals in the file. A user who edits one would not think of passing
+  // --update-secrets.
   const hidden = changed.filter(({ value, result }) => result === 'unknown' && !isSecret(value))
   for (const { key } of hidden)
     planning.warn(`The worker hides ${key} of connector ${name}, so it cannot be compared. Each apply writes it.`)
@@ -164,7 +170,7 @@ const CONFIGURE: Operation<Connector> = {
   },
   async run(target, items) {
     for (const item of items) {
-      // The request replaces the whole configuration, including the settings that the file leaves alone.
+      // The request replaces the whole configuration, so it would overwrite any change made since the plan.
       if (!isDeepStrictEqual((await readConnectors(target)).get(item.name), item.stored))
         throw new MillraceError('REQUEST_REFUSED', 'the connector was changed after the plan was made')
       await target.connect({

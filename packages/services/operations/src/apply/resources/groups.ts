@@ -77,7 +77,10 @@ const CONFIGURE: Operation<ConfigChanges> = {
   run: ({ admin }, items) => admin.configs.alter(items, LONG_TIMEOUT),
 }
 
-/** The cluster rejects a dead letter topic that an earlier step has yet to create or enable. */
+/**
+ * Configures a group whose dead letter topic an earlier step will create or enable. The cluster rejects that topic
+ * until then, so the dry run is retried without it.
+ */
 const CONFIGURE_AFTER_TOPIC: Operation<ConfigChanges> = {
   ...CONFIGURE,
   batchSize: 1,

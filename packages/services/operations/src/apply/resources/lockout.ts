@@ -1,13 +1,13 @@
-// Finds the changes of ACLs after which the user that applies a file could not apply it again. Where the principal, its address or the authorizer's
-// settings are unknown, it assumes the worst.
+// Finds ACL changes that would prevent the current user from applying the file again. Assumes the worst if the
+// principal, its address or the authorizer's settings are unknown.
 import { type Acl, type Admin, isAuthorizationError } from '@millrace/client'
 import type { AclSpec, ClusterFile } from '../file/cluster-file.ts'
 import { aclName, CLUSTER_RESOURCE, hasPrefix } from '../file/names.ts'
 
 export interface AuthorizerSettings {
-  /** Apache Kafka does not reveal them. */
+  /** The known super users. Apache Kafka does not reveal this setting. */
   readonly superUsers: readonly string[]
-  /** False if a resource without ACLs is known to be closed. */
+  /** False if the cluster is known to deny access to resources without ACLs. */
   readonly mayAllowEveryone: boolean
 }
 
@@ -41,7 +41,7 @@ const IMPLIED_BY: Readonly<Record<string, readonly string[]>> = {
   'describe-configs': ['alter-configs'],
 }
 
-/** The lost permission, by the name of each ACL whose creation or deletion takes it away. */
+/** Finds the ACLs whose creation or deletion would lock the user out. Maps each ACL's name to the lost permission. */
 export function findLockouts({
   existing,
   created,
@@ -69,7 +69,7 @@ export function findLockouts({
       : [principal]) {
       const allows = (acl: Acl): boolean => acl.permission === 'allow' && applies(acl, user, operation)
       const denies = (acl: Acl): boolean => acl.permission === 'deny' && applies(acl, user, operation)
-      // A user that no ACL allows is a super user, or has nothing to lose.
+      // If the current ACLs do not allow the user, the user is either a super user or has no access to lose.
       if (!isOpen && (!before.some(allows) || before.some((acl) => denies(acl) && acl.host === '*'))) continue
       const isStillAllowed = [...kept, ...added].some((acl) => allows(acl) && acl.host === '*')
       const causes = [...added.filter(denies), ...(isStillAllowed ? [] : isOpen ? added : removed.filter(allows))]
@@ -106,7 +106,7 @@ function* requiredPermissions({ topics, groups, schemas, owns }: ClusterFile): G
     yield [operation, 'cluster', CLUSTER_RESOURCE]
 }
 
-/** Who an unknown principal can be, given that it changes ACLs. */
+/** Returns the principals that may change ACLs. If the current principal is unknown, it must be one of them. */
 function administrators(clusterAcls: readonly Acl[]): readonly string[] {
   if (clusterAcls.length === 0) return ['User:*']
   return clusterAcls

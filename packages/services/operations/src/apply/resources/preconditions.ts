@@ -4,7 +4,10 @@ import type { Admin, TopicMetadata } from '@millrace/client'
 import { LONG_TIMEOUT } from '../../cluster-view.ts'
 import { hasCode, type Target } from '../target.ts'
 
-/** Most requests identify a topic by its name, and earlier steps may have taken hours. */
+/**
+ * Checks that the topics were not recreated since planning. Most requests identify a topic only by name, and earlier
+ * steps may have taken hours.
+ */
 export async function requireSameTopics(
   admin: Admin,
   items: readonly { readonly topic: TopicMetadata }[],
@@ -18,7 +21,10 @@ export async function requireSameTopics(
     throw new MillraceError('REQUEST_REFUSED', `topic ${other.name} was recreated after the plan was made`)
 }
 
-/** Requests for ACLs, users and reassignments have no dry run. Deleting the ACLs of a principal that does not exist needs the same permission. */
+/**
+ * Checks for Alter on the cluster by deleting the ACLs of a nonexistent principal. ACL, user and reassignment requests
+ * need that permission, but have no dry run.
+ */
 export async function checkAlterCluster({ admin }: Target): Promise<void> {
   await admin.acls.delete([{ principal: `User:${randomUUID()}` }]).catch((error: Error) => {
     if (hasCode(error, 'CLUSTER_AUTHORIZATION_FAILED')) throw error.cause ?? error

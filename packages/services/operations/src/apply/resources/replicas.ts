@@ -1,4 +1,5 @@
-// Changes the replication factor of topics. A partition that is being reassigned has extra replicas for a while, so it counts with its target.
+// Changes the replication factor of topics. A partition has extra replicas during a reassignment, so only its target
+// replicas are counted.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { authorizingTopic, countText, MillraceError, partitionName, pluralize, sizeText, sum } from '@millrace/base'
 import {
@@ -26,11 +27,14 @@ const METADATA_LAG_MS = 500
 interface TopicMoves {
   readonly topic: TopicMetadata
   readonly moves: readonly PlannedMove[]
-  /** Those that an interrupted run has left in progress. */
+  /** The reassignments that an interrupted run left in progress. */
   readonly begun: readonly PlannedMove[]
 }
 
-/** A user who manages only some topics needs no permission on the cluster until a replication factor changes. */
+/**
+ * Lists reassignments, or none if access is denied. This way, a user needs cluster permissions only to change a
+ * replication factor.
+ */
 function visibleReassignments(admin: Admin): Promise<readonly Reassignment[]> {
   return admin.reassignments(undefined, LONG_TIMEOUT).catch((error: unknown) => {
     if (isAuthorizationError(error) || hasCode(error, 'UNSUPPORTED_VERSION')) return []
@@ -38,7 +42,7 @@ function visibleReassignments(admin: Admin): Promise<readonly Reassignment[]> {
   })
 }
 
-/** The distinct numbers of replicas that the partitions of each topic have. */
+/** Returns the distinct replica counts among the partitions of each topic. */
 export async function readReplicationFactors(
   admin: Admin,
   topics: readonly TopicMetadata[],
@@ -58,12 +62,17 @@ export async function readReplicationFactors(
   )
 }
 
-/** A companion that holds records of a topic gets the replication factor of that topic. */
+/**
+ * Returns the declaration that sets a topic's replication factor. A companion topic uses its main topic's declaration.
+ */
 function specOf(declared: ReadonlyMap<string, TopicSpec>, topic: string): TopicSpec | undefined {
   return declared.get(authorizingTopic(topic))
 }
 
-/** Null if every topic has its replication factor. */
+/**
+ * Reads the state needed to plan replica changes. Returns null if every topic already has its declared replication
+ * factor.
+ */
 export async function readReplicas(
   admin: Admin,
   existing: ReadonlyMap<string, TopicMetadata>,
@@ -74,7 +83,7 @@ export async function readReplicas(
     return factor === undefined ? [] : topic.partitions.map(({ replicas, isr }) => ({ replicas, isr, factor }))
   })
   if (partitions.some(({ replicas, factor }) => replicas.length !== factor)) {
-    // A broker reports the replicas of a reassignment a little longer than the controller reports the reassignment.
+    // Brokers still list the extra replicas of a reassignment for a moment after the controller has completed it.
     const hasSurplus = ({ topic, replicas }: ClusterView['partitions'][number]): boolean =>
       replicas.length > (specOf(declared, topic)?.replicationFactor ?? Infinity)
     const view = await viewCluster(admin)
@@ -174,11 +183,14 @@ function addStep(
   })
 }
 
-/** The copies of a killed run end without it, so the next run may have no step that would remove their throttle. */
+/**
+ * Removes a throttle that a killed run left behind. That run's reassignments finish on their own, so the next run may
+ * have no step that removes it.
+ */
 export async function removeLeftoverThrottle({ admin, options }: Target): Promise<void> {
   if (!options.throttle) return
   await removeStaleThrottle(admin).catch((error: unknown) => {
-    // Such a user cannot have set one.
+    // Ignore authorization errors: a user without access cannot have set a throttle.
     if (findAuthorizationError(error) === null) throw error
   })
 }

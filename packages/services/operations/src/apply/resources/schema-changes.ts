@@ -11,7 +11,8 @@ export function schemaChanges(before: Source, after: Source): readonly FieldChan
     const parse = after.type === 'PROTOBUF' ? protobufStatements : JSON.parse
     return differences('schema', parse(before.schema), parse(after.schema))
   } catch {
-    // Registries accept Avro schemas that are not strict JSON, such as those with comments.
+    // Fall back to comparing the text. Registries accept Avro schemas that are not strict JSON, for example with
+    // comments.
     return differences('schema.text', before.schema, after.schema)
   }
 }

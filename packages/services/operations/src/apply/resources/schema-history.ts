@@ -1,5 +1,5 @@
-// The versions of subjects, as they are and as a plan extends them. Schemas are compared here and not by the registry, which cannot check a schema whose
-// references or compatibility level are only planned.
+// The registered and planned versions of subjects. Schemas are compared locally, because the registry cannot check
+// against references or compatibility levels that are only planned.
 import { getOrInsert, toChunks } from '@millrace/base'
 import type { CompatibilityLevel, RegistryAdmin, SchemaType } from '@millrace/registry'
 import type { byAge, LANGUAGES, ResolvedReference } from '@millrace/registry-server'
@@ -10,19 +10,22 @@ type ParsedSchema = ReturnType<(typeof LANGUAGES)['AVRO']['parse']>
 
 export interface Version {
   readonly subject: string
-  /** Null if it is only planned. */
+  /** The version number in the registry, or null if the version is only planned. */
   readonly version: number | null
   readonly type: SchemaType
   readonly schema: string
   readonly references: readonly { readonly name: string; readonly subject: string; readonly target: Version }[]
 }
 
-/** A reference without a context, such as `:.eu:`, has that of its subject. */
+/** Adds the context of `owner`, such as `:.eu:`, to a referenced subject that names no context. */
 export function qualify(owner: string, subject: string): string {
   return subject.startsWith(':.') ? subject : (/^:\.[^:]*:/.exec(owner)?.[0] ?? '') + subject
 }
 
-/** Reads versions with all that they refer to. Each version is one object, so references can be compared by identity. */
+/**
+ * Reads schema versions and their references. Each version is a single object, so references can be compared by
+ * identity.
+ */
 export class SubjectReader {
   readonly #registry: RegistryAdmin
   readonly #loaded = new Map<string, Promise<Version>>()
@@ -31,25 +34,27 @@ export class SubjectReader {
     this.#registry = registry
   }
 
-  /** The oldest first; none if the subject does not exist. */
+  /** Returns the subject's versions, oldest first, or an empty list if the subject does not exist. */
   async versions(subject: string): Promise<readonly Version[]> {
     const versions: Version[] = []
     for (const number of await this.#numbers(subject)) versions.push(await this.#read(subject, number))
     return versions
   }
 
-  /** By default the latest; null if it does not exist. */
+  /** Returns a version of the subject (by default the latest), or null if it does not exist. */
   async version(subject: string, number?: number): Promise<Version | null> {
     const wanted = number ?? (await this.#numbers(subject)).at(-1)
     return wanted === undefined ? null : this.#read(subject, wanted).catch(nullIfMissing)
   }
 
-  /** The level in effect. Unlike the other methods, it needs `describe-configs` on the subject. */
+  /**
+   * Returns the effective compatibility level. Unlike the other methods, this needs `describe-configs` on the subject.
+   */
   async level(subject: string): Promise<CompatibilityLevel> {
     return (await this.#registry.compatibility(subject).catch(nullIfMissing)) ?? this.#registry.compatibility()
   }
 
-  /** The level that a subject has if none is set for it. */
+  /** Returns the compatibility level that the subject inherits if it has no level of its own. */
   inheritedLevel(subject: string): Promise<CompatibilityLevel> {
     const context = qualify(subject, '')
     return context === '' ? this.#registry.compatibility() : this.level(context)
@@ -124,7 +129,7 @@ export class SchemaComparer {
     )
   }
 
-  /** Like `find`, but the references with one of the names `unpinned` may be to any version of their subjects. */
+  /** Like `find`, but the references named in `unpinned` match any version of their subjects. */
   findUnpinned(versions: readonly Version[], wanted: Version, unpinned: ReadonlySet<string>): Version | undefined {
     const variants = new Map<string, Version>()
     return versions.findLast((candidate) => {
@@ -137,13 +142,13 @@ export class SchemaComparer {
       try {
         return this.find([candidate], variant) !== undefined
       } catch {
-        // The text is invalid with the references of this candidate, so it is not the text of the candidate.
+        // The schema does not parse with this candidate's references, so the candidate cannot be a match.
         return false
       }
     })
   }
 
-  /** Why a version cannot follow the earlier ones; null if it can. */
+  /** Returns why `next` is incompatible with the earlier versions, or null if it is compatible. */
   incompatibility(earlier: readonly Version[], next: Version, level: CompatibilityLevel): string | null {
     if (level === 'NONE') return null
     for (const previous of level.endsWith('_TRANSITIVE') ? earlier.toReversed() : earlier.slice(-1)) {

@@ -7,21 +7,21 @@ import type { Operation, Planning, Resource } from '../resource.ts'
 import { schemaChanges } from './schema-changes.ts'
 import { qualify, readEach, SchemaComparer, SubjectReader, type Version } from './schema-history.ts'
 
-/** Serializers register these for the internal topics of streams applications. */
+/** Matches the subjects that serializers register for the internal topics of streams applications. */
 const APPLICATION_SUBJECT = /-(changelog|repartition)-(key|value)$/
 
 interface State {
   readonly names: readonly string[]
-  /** The versions of the declared and the deleted subjects, and of those that may refer to a deleted one. */
+  /** The versions of each subject that the file declares or deletes, or that may refer to a deleted subject. */
   readonly subjects: ReadonlyMap<string, readonly Version[]>
-  /** The levels of the declared subjects. */
+  /** The compatibility levels of the declared subjects. */
   readonly levels: ReadonlyMap<string, CompatibilityLevel>
-  /** The levels that the owned subjects without `compatibility` are expected to have. */
+  /** The inherited compatibility level of each owned subject for which the file declares no level. */
   readonly inheritedLevels: ReadonlyMap<string, CompatibilityLevel>
   /** The registered version for each reference that does not resolve to an entry of the file. */
   readonly referenced: ReadonlyMap<ReferenceSpec, Version | null>
   readonly comparer: SchemaComparer
-  /** The version that the registry returns for an entry, although its text differs. */
+  /** Maps file entries to the registered versions that the registry considers equivalent despite different text. */
   readonly equivalents: ReadonlyMap<VersionSpec, number>
 }
 
@@ -32,7 +32,7 @@ export const schemas: Resource<State> = {
     const registry = await target.registry()
     const reader = new SubjectReader(registry)
     const names = await registry.subjects()
-    // Any subject may refer to one that is to be deleted.
+    // To delete a subject, read all subjects, because any of them may refer to it.
     const others = names.some((name) => deleted.has(name)) ? names : []
     const subjects = await readEach([...declared.keys(), ...deleted.keys(), ...others], (name) => reader.versions(name))
     const inheriting = [...declared.keys()].filter(
@@ -81,7 +81,8 @@ export const schemas: Resource<State> = {
       level: await reader.level(name),
     }))
     const comparer = await SchemaComparer.load()
-    // Deleted versions leave gaps in the numbers, which another registry does not repeat.
+    // Refer to exported versions by position. Deletions leave gaps in version numbers, so another registry would number
+    // them differently.
     const exportReference = ({ name, subject, target: used }: Version['references'][number]): object => {
       const index = subjects.get(used.subject)?.versions.indexOf(used) ?? -1
       return { name, subject, ...(index < 0 ? { version: used.version } : { entry: index + 1 }) }
@@ -114,7 +115,10 @@ function readReferenced(
   return readEach(subjects.keys(), (reference) => reader.version(subjects.get(reference) as string, reference.version))
 }
 
-/** A registry adds no version for a schema that it takes for an existing one, such as one with its references inlined. */
+/**
+ * Finds entries that the registry considers equal to an existing version, for example with references inlined.
+ * Registering these would add no version.
+ */
 async function findEquivalents(
   registry: RegistryAdmin,
   declared: ReadonlyMap<string, SubjectSpec>,
@@ -129,7 +133,7 @@ async function findEquivalents(
       try {
         if (comparer.find(stored, { subject, version: null, type, schema, references: [] }) !== undefined) continue
       } catch {
-        // The planner reports an invalid schema with its line.
+        // Skip an invalid schema. The planner reports it later, with its line number.
         continue
       }
       const found = await registry.find(subject, { type, schema })
@@ -192,7 +196,8 @@ class VersionPlanner {
       references: references.map((one) => this.#resolve(subject, one)),
     }
     const history = getOrInsert(this.#histories, subject, () => [...stored])
-    // Only the last entry follows a referenced subject. Otherwise each change there would register all entries again.
+    // Only the subject's last entry tracks the latest version of an unpinned reference. Otherwise each change to the
+    // referenced subject would register all entries again.
     const unpinned = new Set(
       references.filter((one) => (one.version ?? one.entry) === undefined).map(({ name }) => name),
     )
@@ -256,7 +261,7 @@ class VersionPlanner {
   }
 }
 
-/** A subject is deleted after those that refer to it. */
+/** Plans the deletion of subjects, each after the subjects that refer to it. */
 function planDeletions({ subjects }: State, { file, add, problems }: Planning): void {
   const remaining = new Map(file.schemas.deleted)
   const planDeletion = (name: string): void => {

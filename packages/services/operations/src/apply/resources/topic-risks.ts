@@ -1,4 +1,5 @@
-// Which changes of a topic destroy data or move keys, and how much. A risk does not depend on its figure: an empty topic may have records a moment later.
+// Finds the topic changes that destroy data or reroute keys, and estimates their impact. A risk is reported even for an
+// empty topic, which may have records a moment later.
 import { durationText, pluralize, sizeText, sum } from '@millrace/base'
 import type { Admin, ConfigEntry, TopicMetadata, TopicPartition } from '@millrace/client'
 import { TOPIC_KEYS } from '@millrace/settings'
@@ -26,7 +27,7 @@ function olderThan(ms: number): Cutoff {
   }
 }
 
-/** Assumes that all records have the average size of those on disk. */
+/** Estimates where a size limit would cut each partition, assuming that all records have the average on-disk size. */
 function beyondSize(limit: number, { isTiered }: { readonly isTiered: boolean }): Cutoff {
   return async (admin, ranges) => {
     const replicas = (await describeLogDirs(admin))
@@ -64,13 +65,16 @@ function dataLoss({ name, partitions }: TopicMetadata, message: string, cutoff: 
   }
 }
 
-/** Only Millrace, which lists a schedule topic as internal, deletes it with its target. */
+/**
+ * The risk of deleting a topic. Its schedule topic is deleted too, but only on Millrace, which lists that topic as
+ * internal.
+ */
 export function deletionRisk(topic: TopicMetadata, schedule: TopicMetadata | undefined): StepRisk {
   const scheduled = schedule?.internal === true ? ', and so are those scheduled for it' : ''
   return dataLoss(topic, `all its records are deleted${scheduled}`, ALL)
 }
 
-/** A hash has the same remainder for both counts in gcd(from, to) of `to` cases. */
+/** The risk of adding partitions. The fraction of keys that keep their partition is gcd(from, to) / to. */
 export function routingRisk(from: number, to: number): StepRisk {
   const gcd = (a: number, b: number): number => (b === 0 ? a : gcd(b, a % b))
   const percent = Math.round(100 * (1 - gcd(from, to) / to))
@@ -80,7 +84,7 @@ export function routingRisk(from: number, to: number): StepRisk {
   }
 }
 
-/** The value that applies once the topic's own is removed; null if the broker does not report it. */
+/** Returns the value that applies once the topic's override is removed, or null if the broker does not report it. */
 function inheritedValue(entry: ConfigEntry | undefined): string | null {
   const key = TOPIC_KEYS.get(entry?.name ?? '')
   const inherited = entry?.synonyms?.find(({ source, value }) => source !== 'topic' && value !== null)
@@ -153,7 +157,10 @@ interface TopicChange {
   readonly partitions?: number | undefined
 }
 
-/** The risks of changing one topic without a cluster file, as clauses. Rejects if the partition count is invalid. */
+/**
+ * Describes each risk of changing one topic as a sentence fragment, for callers without a cluster file. Rejects if the
+ * partition count is invalid.
+ */
 export async function describeTopicRisks(
   admin: Admin,
   name: string,

@@ -31,7 +31,7 @@ import { deletionRisk, routingRisk, settingRisks } from './topic-risks.ts'
 const APPLICATION_TOPIC = /-(changelog|repartition)$|\.sent-back$/
 /** The other topics of a streams application: its topology, and the foreign-key joins of Kafka Streams. */
 const STREAMS_TOPIC = /-topology(-offsets)?$|-subscription-(registration|response)(-\d+)?-topic$/i
-/** The state of a migration or a reassignment, which means nothing in another cluster. */
+/** Matches settings that hold the state of a migration or reassignment, and so are meaningless in another cluster. */
 const TRANSIENT_SETTING = /^mirror\.|\.throttled\.replicas$/
 const VALIDATE = { ...LONG_TIMEOUT, validateOnly: true }
 
@@ -47,7 +47,8 @@ export const topics: Resource<State> = {
   async read({ admin }, { topics: { declared, deleted }, owns }) {
     await requireVisible(admin, owns)
     const existing = new Map((await admin.listTopics(LONG_TIMEOUT)).map((topic) => [topic.name, topic]))
-    // The list omits what the user may not describe. A request by name fails instead.
+    // A listing silently omits topics that the user may not describe. Request the missing topics by name to get the
+    // error.
     const unlisted = [...declared.keys(), ...deleted.keys()].filter((name) => !existing.has(name))
     for (const topic of await describeExisting(admin, unlisted)) existing.set(topic.name, topic)
     const configured = [...declared].filter(
@@ -153,7 +154,10 @@ async function describeExisting(admin: Admin, names: readonly string[]): Promise
   return found
 }
 
-/** A user who may describe an arbitrary name under a prefix sees all topics there, unless single ones are denied. */
+/**
+ * Checks that the user can see the topics under each prefix, by describing a made-up name there. This cannot detect
+ * denials of individual topics.
+ */
 async function requireVisible(admin: Admin, prefixes: readonly string[]): Promise<void> {
   for (const prefix of prefixes) {
     const name = `${prefix}0-any-topic`
@@ -173,7 +177,7 @@ async function requireVisible(admin: Admin, prefixes: readonly string[]): Promis
 
 /** The topics that a file need not list: internal ones, and those that one of its applications creates. */
 function impliedTopics({ applications }: ClusterFile): (name: string) => boolean {
-  // A streams application may create any NAME-*, but its own topics are known by their suffixes.
+  // The ACLs of a streams application cover all of NAME-*, so its internal topics are recognized by suffix instead.
   const streams = applications.filter(({ kind }) => kind === 'streams').map(({ name }) => `${name}-`.replace('*-', ''))
   const creatable = applications
     .filter(({ kind }) => kind !== 'streams')
@@ -217,7 +221,7 @@ function planSettings(
   { add, problems, warn }: Planning,
 ): void {
   const entries = all.get(topic.name) ?? []
-  // Kafka 3 stores and describes these settings. Millrace accepts them, but never reports them.
+  // Set aside the settings that Kafka 4 removed. Kafka 3 stores and reports them, but Millrace only accepts them.
   const { fields = [], dropped = [] } = Object.groupBy(
     diffSettings(TOPIC_KEYS, overrides(entries), configs, problems),
     ({ name }) =>
@@ -298,7 +302,8 @@ const DELETE: Operation<TopicMetadata> = {
   async check({ admin }, items) {
     const allowed = await Promise.all(items.map(({ name }) => admin.authorizedTopicOperations(name)))
     const denial = Object.assign(new Error('this user has no delete permission on the topic'), { accessDenied: true })
-    // Deleting needs no permission to read settings, and the controller refuses a protected topic in any case.
+    // The user may be allowed to delete topics but not to read their settings. The controller still refuses to delete a
+    // protected topic.
     const configs = await readConfigs(
       admin,
       'topic',

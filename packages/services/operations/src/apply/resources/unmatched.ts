@@ -36,7 +36,7 @@ export function* aclWarnings(acl: Acl): Generator<string> {
   else if (resourceName.includes('*')) yield `matches only a ${resourceType} with a * in its name. ${fix}`
 }
 
-/** Yields the same for a quota. */
+/** Yields the reasons why a quota may never apply. */
 export function* quotaWarnings({ user, clientId }: QuotaEntity): Generator<string> {
   if (/^user:/i.test(user ?? '')) yield 'names a principal, but quotas apply to user names. Remove "User:".'
   for (const name of [user ?? '', clientId ?? ''])
@@ -44,7 +44,7 @@ export function* quotaWarnings({ user, clientId }: QuotaEntity): Generator<strin
       yield `matches only the exact name "${name}". Write one name, or null for the default.`
 }
 
-/** The subject of a wildcard certificate, such as `CN=*.example.com`, is an exact name. */
+/** Whether a name looks like a wildcard pattern. A certificate subject such as `CN=*.example.com` does not count. */
 function hasWildcard(name: string): boolean {
   return name.replaceAll('=*.', '').includes('*')
 }

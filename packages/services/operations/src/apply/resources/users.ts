@@ -55,7 +55,9 @@ async function readUsers(admin: Admin): Promise<State> {
   )
 }
 
-/** Throws unless the plan can rotate this password, because whoever asks for that relies on the old one being void. */
+/**
+ * Throws if the plan cannot rotate this user's password, because the caller relies on the old password being revoked.
+ */
 export function checkRotation(user: string, { options, principal }: Target, file: ClusterFile): void {
   const refuse = (reason: string, fix: string): never => {
     throw new MillraceError('CONFIG_INVALID', `Cannot rotate the password of ${user}: ${reason}.`, { fix })
@@ -73,7 +75,7 @@ function planPasswords(existing: State, planning: Planning): void {
     const current = existing.get(name) ?? []
     const wanted = listed.length > 0 ? listed : MECHANISMS
     foundFields(name, { existing: current.filter((one) => !wanted.includes(one)) })
-    // With a new password, this client could not open its next connection.
+    // Never rewrite the current user's password, or this client could not open its next connection.
     const isSelf = principal === `User:${name}`
     if (updateSecrets && isSelf)
       warn(`The password of ${name}, who applies the file, is not rewritten. Use millrace user add.`)
@@ -105,7 +107,7 @@ interface Credentials {
   readonly mechanisms: readonly ScramMechanism[]
 }
 
-/** Kafka rejects a request that changes two mechanisms of a user. */
+/** Groups credentials by mechanism, because Kafka rejects a request that changes two mechanisms of one user. */
 function byMechanism<T extends Credentials>(
   items: readonly T[],
 ): Iterable<readonly (T & { readonly mechanism: ScramMechanism })[]> {

@@ -15,7 +15,7 @@ export class Cursor {
     return this.tokens[this.at] as Token
   }
 
-  /** Whether a statement, or what is in parentheses, ends here. */
+  /** Whether the cursor is at the end of the statement or at a closing parenthesis. */
   get isAtEnd(): boolean {
     return this.next.kind === 'end' || this.word() === ')' || this.word() === ';'
   }
@@ -25,13 +25,13 @@ export class Cursor {
     return this.source[this.next.at] === '['
   }
 
-  /** The next keyword or operator, or a later one; empty for any other token. */
+  /** Peeks at the keyword or operator `ahead` tokens after the cursor. Returns '' for any other kind of token. */
   word(ahead = 0): string {
     const token = this.tokens[this.at + ahead]
     return token?.kind === 'name' || token?.kind === 'sign' ? token.text : ''
   }
 
-  /** Returns the next token as it is written. */
+  /** Consumes the next token and returns its source text. */
   take(): string {
     const { kind, at, end } = this.next
     if (kind === 'end') throw new Error('the statement ends too early')
@@ -57,13 +57,13 @@ export class Cursor {
     return all
   }
 
-  /** What was consumed from this token on, as it is written. */
+  /** Returns the source text from the given token up to the cursor. */
   since({ at }: Token): string {
     return this.source.slice(at, this.tokens[this.at - 1]?.end)
   }
 }
 
-/** Makes one token of [a name], x'00ff', 0x1f and 1_000. */
+/** Merges the pieces of `[a name]`, `x'00ff'`, `0x1f` and `1_000` into single tokens. */
 function mergeTokens(tokens: readonly Token[], source: string): readonly Token[] {
   const all: Token[] = []
   for (const token of tokens) {

@@ -32,7 +32,7 @@ import {
 } from './terms.ts'
 import { constructName } from './verified.ts'
 
-/** Text, and maybe a collation, which SQLite treats as part of the path. */
+/** Matches a JSON path given as a string literal, with an optional collation that SQLite parses as part of the path. */
 const WRITTEN = /^'((?:[^']|'')*)'( collate \S+)?$/
 const MAX_SPELLINGS = 64
 
@@ -49,13 +49,16 @@ export interface StatementContext {
   scalarQuery(): string
   /** The grouping of the `select` that is being read. */
   readonly grouping: Grouping
-  /** Whether one of these has an index of its `joinKeySql`. */
+  /** Whether either term has an index on its `joinKeySql`. */
   isKeyed(a: Term, b: Term): boolean
-  /** Whether SQLite has to compare these itself. */
+  /** Whether the comparison must be left to SQLite, so that it can use its automatic index. */
   isIndexed(a: Term, b: Term): boolean
 }
 
-/** The operators of SQLite, from the lowest precedence (https://sqlite.org/lang_expr.html). `||` has PostgreSQL's, so fields and sums are its operands. */
+/**
+ * SQLite's operators, lowest precedence first (https://sqlite.org/lang_expr.html). `||` follows PostgreSQL instead, and
+ * binds less tightly than field access and addition.
+ */
 const LEVELS = [
   'or',
   'and',
@@ -86,7 +89,7 @@ export class ExpressionRewriter {
     this.context = context
   }
 
-  /** Stops before an operator with a lower precedence than `minPrecedence`. */
+  /** Reads an expression, up to the first operator with a precedence below `minPrecedence`. */
   read(minPrecedence = 0): Term {
     const { grouping } = this.context
     const start = grouping.position
@@ -121,7 +124,7 @@ export class ExpressionRewriter {
 
   private arithmetic(left: Term, sign: ArithmeticOperator, right: Term): Term {
     const isDecimal = hasDecimal([left, right])
-    // The types of a subquery's columns are unknown, so a dropped remainder gets a note.
+    // A subquery's column may be a decimal, so warn if integer division drops a remainder.
     if (sign === '/' && !isDecimal && this.context.hasDecimals)
       return { sql: `${FUNCTIONS.divideFields}(${asNumber(left)}, ${asNumber(right)})` }
     return { sql: arithmeticSql(left, sign, right), isDecimal }
@@ -130,7 +133,7 @@ export class ExpressionRewriter {
   private field(json: Term, arrow: string, step: Term): Term {
     const next = this.cursor.word()
     const isPath = step.isConcatenation === true || (step.literal ?? step.sql).startsWith("'")
-    // PostgreSQL calculates with the index here, and SQLite with the element.
+    // In `list->i + n`, PostgreSQL adds n to the index, but SQLite adds it to the element.
     if (/^[-+*/%]$/.test(next) && !isPath)
       throw new RefusedExpression(
         `An index before ${next} is ambiguous. Write (list${arrow}i) ${next} n, or list${arrow}(i ${next} n).`,
@@ -142,7 +145,7 @@ export class ExpressionRewriter {
       : { sql, isField: true, text: `${FUNCTIONS.fieldText}(${source} -> ${path})` }
   }
 
-  /** `=` and the operators of the same precedence. */
+  /** Reads `=` or an operator of the same precedence, and its right side. */
   private test(left: Term): string {
     const { cursor } = this
     const right = (): Term => this.read(EQUALITY + 1)
@@ -167,7 +170,7 @@ export class ExpressionRewriter {
   }
 
   private equality(a: Term, b: Term, sign: '=' | '!=' | 'is'): string {
-    // In SQL `= null` is never true, which nobody means. The search reads it as `is null`, too.
+    // Treat `= null` as `is null`, like the search. In standard SQL it is never true, which no user intends.
     if (/^null$/i.test(b.sql)) return `((${a.sql}) is ${sign === '!=' ? 'not ' : ''}null)`
     if (sign !== '!=' && this.context.isIndexed(a, b)) return `((${a.sql}) ${sign} (${b.sql}))`
     const sql = sign === 'is' ? nullSafeEqualSql(a, b) : comparisonSql(a, sign, b)
@@ -210,7 +213,7 @@ export class ExpressionRewriter {
     }
   }
 
-  /** After an opening parenthesis. */
+  /** Reads the rest of an expression after its opening parenthesis. */
   private readParenthesized(): Term {
     const parts = QUERY.test(this.cursor.word()) ? [{ sql: this.context.scalarQuery(), isQuery: true }] : this.values()
     this.cursor.expect(')')
@@ -218,7 +221,7 @@ export class ExpressionRewriter {
     return parts.length === 1 ? { ...parts[0], sql } : { sql, parts }
   }
 
-  /** After `case`. */
+  /** Reads the rest of an expression after the keyword `case`. */
   private readCase(): Term {
     const { cursor } = this
     const subject = cursor.word() === 'when' ? null : this.read()
@@ -244,7 +247,7 @@ export class ExpressionRewriter {
     }
   }
 
-  /** A column, or the call of a function. */
+  /** Reads a column name or a function call. */
   private readIdentifier(): Term {
     const { cursor } = this
     let name = cursor.next.text.toLowerCase()
@@ -259,8 +262,9 @@ export class ExpressionRewriter {
   }
 
   /**
-   * Reads `json_each(…)` or `json_tree(…)` as a table. In its arguments, SQLite takes `value` or `key` for the function's
-   * own column, and returns no rows. A subquery before the function evaluates them in the scope of the outer query.
+   * Reads `json_each(…)` or `json_tree(…)` as a table. SQLite resolves `value` or `key` in the arguments to the
+   * function's own columns, and returns no rows. To avoid that, such arguments are moved to a preceding subquery, which
+   * sees the outer scope.
    */
   readTableFunction(position: 'first' | 'joined'): string {
     const { cursor, context } = this
@@ -274,7 +278,7 @@ export class ExpressionRewriter {
     const values = given.map((one, at) =>
       at === 0 ? onlyJson(one) : pathInto(given[0] as Term, one, context.names).sql,
     )
-    // A list that is null has no elements, but SQLite gives a row for it.
+    // Convert JSON null to SQL null. Otherwise SQLite would return one row for a list that is null.
     if (name.endsWith('each')) values[0] = `iif(json_type(${values.join()}) = 'null', null, ${values[0]})`
     if (column === undefined) return `${name}(${values.join()})`
     if (position === 'joined')
@@ -331,9 +335,10 @@ function numberTerm(sql: string): Term {
   return typeof heldNumber(sql) === 'string' ? { sql, literal: `'${sql}'` } : literalTerm(sql)
 }
 
-// The JSON of a Protobuf message has each field once, under its name in JSON. A path may have the declared names instead.
+// Decoded Protobuf messages use the JSON names of their fields, but a path may use the names declared in the .proto
+// file.
 
-/** The path as it is written if the JSON has something there, else its first spelling that finds something. */
+/** Returns SQL that uses the path as written if it exists in the JSON, and otherwise the first variant that exists. */
 function pathInto(json: Term, path: Term, names: ShownNames): Term {
   const [, text, collation = ''] = WRITTEN.exec(path.sql) ?? []
   const steps = text === undefined ? null : parsePath(text.replaceAll("''", "'"))
@@ -345,7 +350,7 @@ function pathInto(json: Term, path: Term, names: ShownNames): Term {
   return { sql: `(case ${choices.join(' ')} else ${written} end)${collation}` }
 }
 
-/** Begins with the path in which each declared name is replaced. */
+/** Returns the alternative spellings of a path. In the first, every declared name is replaced by its JSON name. */
 function pathVariants(steps: FieldPath, names: ShownNames): readonly FieldPath[] {
   let paths: readonly FieldPath[] = [[]]
   for (const step of steps) {

@@ -32,7 +32,7 @@ export class Grouping {
     if (start < this.position) this.expressions.push({ term, start, end: this.position })
   }
 
-  /** Takes a call that has no window. */
+  /** Records a function call that has no `over` clause. */
   addCall({ name, values }: Call, start: number): void {
     if (!AGGREGATE.test(name) && !(/^(?:min|max)$/.test(name) && values.length === 1)) return
     this.hasAggregate = true
@@ -63,7 +63,7 @@ export class Grouping {
   }
 }
 
-/** Returns a text that is equal for the spellings of an expression, such as `o.key`, `(KEY)` and `"key"`. */
+/** Normalizes an expression, so that spellings such as `o.key`, `(KEY)` and `"key"` compare equal. */
 export function normalize({ sql }: Term): string {
   return sql.replaceAll(
     /('[^']*')|(?:"[^"]*"|[a-z_]\w*)\.|["()]|(\w+)/gi,

@@ -1,5 +1,6 @@
-// SQLite compares text byte by byte, and Node has no API for custom collations. So a statement is parsed again, and whatever compares, sorts or groups in it
-// is handed to the functions of `functions.ts`. All else is copied, and the values stay as the records have them.
+// SQLite compares text byte by byte, and Node has no API for custom collations. So each statement is rewritten to
+// compare, sort and group through the functions in `functions.ts`. The rest of the statement and the stored values are
+// unchanged.
 import { FUNCTIONS } from '../functions.ts'
 import { COLUMNS, type ShownNames } from '../messages.ts'
 import { Cursor } from './cursor.ts'
@@ -12,15 +13,21 @@ export interface RewriteResult {
   readonly sql: string
   /** The functions, casts and keywords of the statement, by their names in `VERIFIED`. */
   readonly constructs: ReadonlySet<string>
-  /** The columns of joins that SQLite compares itself, although their values may have several spellings. */
+  /**
+   * The join columns that are left to SQLite's comparison, which can miss equal values that are spelled differently.
+   */
   readonly inexactJoins: readonly string[]
-  /** The terms of `order by` and `group by` that SQLite compares itself, because it is not known which expression they stand for. */
+  /**
+   * The `order by` and `group by` terms that are left to SQLite, because they could not be resolved to an expression.
+   */
   readonly inexactKeys: readonly string[]
 }
 
 /**
- * Rewrites a statement that SQLite has accepted. An equality with one of the `indexed` columns stays, because without its index a join compares all pairs of
- * records. One with a `keyed` column can use an index and is exact. Throws for what it cannot read.
+ * Rewrites a statement that SQLite has accepted, or throws if it cannot be parsed.
+ *
+ * Equalities on `indexed` columns are left unchanged, so that joins keep SQLite's index. Equalities on `keyed` columns
+ * use an index of join keys, and are exact.
  */
 export function rewriteStatement(
   sql: string,
@@ -37,17 +44,17 @@ export function rewriteStatement(
   }
 }
 
-/** A column of a result; null for a star. */
+/** An item of the select list, or null for `*`. */
 type Item = { readonly term: Term; readonly name: string; readonly isNamed: boolean } | null
 
 /** What is known of a query when its `group by` and `order by` are read. */
 interface Query {
-  /** Those of its first `select`, which name the columns, and of the last one. */
+  /** The items of the query's first and last `select`. The first `select` names the result's columns. */
   first: readonly Item[] | null
   last: readonly Item[]
   isCompound: boolean
   isDistinct: boolean
-  /** Whether its last `select` gives at most one row. */
+  /** Whether the query's last `select` returns at most one row. */
   givesOneRow: boolean
 }
 
@@ -57,7 +64,7 @@ function newQuery(): Query {
 
 const AFTER_ITEM = /^(?:,|from|where|group|having|window|order|limit|union|intersect|except)$/
 const DIRECTION = /^(?:asc|desc|nulls|first|last)$/
-/** Columns of a topic whose values have one spelling. */
+/** The topic columns in which equal values are always spelled the same. */
 const PLAIN_COLUMNS: readonly string[] = ['partition', 'offset', 'time']
 
 class StatementRewriter implements StatementContext {
@@ -67,13 +74,13 @@ class StatementRewriter implements StatementContext {
   readonly hasDecimals: boolean
   readonly names: ShownNames
   grouping = new Grouping()
-  /** The names that the statement has given to other values so far. */
+  /** The aliases that the statement has defined so far. */
   private readonly aliases = new Set<string>()
   private readonly cursor: Cursor
   private readonly expressions: ExpressionRewriter
   private readonly indexed: ReadonlySet<string>
   private readonly keyed: ReadonlySet<string>
-  /** A column of a subquery can have any values, whatever it is called. */
+  /** Whether every table is a topic. In a subquery, a column's name says nothing about its values. */
   private readsOnlyTopics = true
 
   constructor(sql: string, indexed: ReadonlySet<string>, keyed: ReadonlySet<string>, names: ShownNames) {
@@ -127,7 +134,7 @@ class StatementRewriter implements StatementContext {
         this.constructs.add(`the ungrouped column ${name} (it comes from one row of each group)`)
   }
 
-  /** The column of the result that a name stands for in an expression, where a topic's column has precedence. */
+  /** Resolves a name in an expression to a select item. A topic column of the same name takes precedence. */
   private aliasedItem(name: string | undefined, { last }: Query): Item | undefined {
     if (this.readsOnlyTopics && COLUMNS.some((column) => column === name)) return undefined
     return last.find((item) => item?.isNamed === true && item.name === name && item.term.column !== name)
@@ -195,7 +202,7 @@ class StatementRewriter implements StatementContext {
     }
   }
 
-  /** Returns what was read before with its `order by`. */
+  /** Reads an `order by` clause, and applies it to the SQL in `before`. */
   private withOrderBy(before: string, query: Query): string {
     const { cursor } = this
     const terms = cursor.list(() => {
@@ -206,10 +213,11 @@ class StatementRewriter implements StatementContext {
     })
     const by = (keys: readonly (string | null)[]): string =>
       `order by ${terms.map(({ term, direction }, at) => `${keys[at] ?? term.sql}${direction}`).join(', ')}`
-    // The frame of a window can be a distance, for which SQLite needs a number.
+    // A window frame such as `range 5 preceding` needs a numeric sort key.
     if (hasDistance(cursor)) return `${before} ${by(terms.map(({ term }) => `${FUNCTIONS.frameKey}(${term.sql})`))}`
     if (!query.isCompound) return `${before} ${by(terms.map(({ term }) => this.orderKey(term, query)))}`
-    // A compound can only be sorted by its columns as they are. In a recursive one the order decides what comes next.
+    // A compound query can be sorted only by plain result columns. In a recursive query, `order by` also steers the
+    // recursion.
     const names = terms.map(({ term }) => columnOfCompound(term, query))
     if (this.constructs.has('recursive') || names.includes(null)) {
       for (const { term } of terms) if (term.isCollated !== true) this.inexactKeys.add(term.sql)
@@ -244,10 +252,13 @@ class StatementRewriter implements StatementContext {
     return keyOfItem(term, item)
   }
 
-  /** Only here the name of a result's column wins over that of a table's column. */
+  /**
+   * Returns the sort key for an `order by` term. Only in this clause does an alias take precedence over a table's
+   * column.
+   */
   private orderKey(term: Term, query: Query): string {
     const named = query.last.find((item) => item?.isNamed === true && item.name === term.column)
-    // A star names its columns, too. In a call SQLite would not know of which table of a join they are.
+    // Leave a plain column of `select *` unwrapped. Inside a function call, its name would be ambiguous in a join.
     const isPlain = this.readsOnlyTopics && PLAIN_COLUMNS.includes(term.column ?? '')
     if (named === undefined && isPlain && query.last.includes(null)) return term.sql
     return named === undefined || term.sql.includes('.') ? this.groupKey(term, query) : keyOfItem(term, named)
@@ -265,19 +276,24 @@ function hasDistance(cursor: Cursor, skipped = 0): boolean {
   return /^range (?!(?:between (?:unbounded preceding|current row) and )?(?:unbounded|current)\b)/.test(frame)
 }
 
-/** The column that a number stands for; undefined after a star, whose columns are not known. */
+/**
+ * Resolves a position, as in `order by 2`, to a select item. Returns undefined after a `*`, whose columns are unknown.
+ */
 function itemAt(items: readonly Item[], number: string): Item | undefined {
   const first = items.slice(0, Number(number))
   return first.includes(null) ? undefined : first.at(-1)
 }
 
-/** The key of a column of the result that `term` names. Its expression is evaluated again, so it must have the same value again. */
+/**
+ * Returns the sort key of the select item that `term` names. This evaluates the item again, so it must be
+ * deterministic.
+ */
 function keyOfItem(term: Term, item: Item | undefined): string {
   if (item === undefined || item === null) return term.sql
   return item.term.isCollated === true || isRandom(item.term) ? term.sql : sortKeySql(item.term)
 }
 
-/** The name of the column that a term stands for; null if it has none. */
+/** Resolves a term to a column name of a compound query, or returns null. */
 function columnOfCompound(term: Term, { first }: Query): string | null {
   const items = first ?? []
   const item = /^\d+$/.test(term.literal ?? '')
@@ -287,7 +303,6 @@ function columnOfCompound(term: Term, { first }: Query): string | null {
   return items.find((one) => one?.name === item.name) === item ? item.name : null
 }
 
-/** A name as SQL has it. */
 export function quoteIdentifier(name: string): string {
   return `"${name.replaceAll('"', '""')}"`
 }

@@ -3,39 +3,39 @@ import type { Operator } from '../../comparing/comparison.ts'
 import type { ArithmeticOperator } from '../arithmetic.ts'
 import { FUNCTIONS } from '../functions.ts'
 
-/** An expression, rewritten. */
+/** A rewritten SQL expression, and what is known about it. */
 export interface Term {
   readonly sql: string
-  /** If it is only a column: its name in lower case. */
+  /** The lowercase column name, if the term is a bare column. */
   readonly column?: string
-  /** If it is only a literal: what is compared. A number that SQLite would round is text here. */
+  /** The SQL to use in comparisons, if the term is a literal. A number that SQLite would round is quoted as text. */
   readonly literal?: string
-  /** If it is a row such as `(a, b)`. */
+  /** The elements, if the term is a row such as `(a, b)`. */
   readonly parts?: readonly Term[]
-  /** It names a collation, so its author has chosen how it is compared. */
+  /** Whether the term has an explicit collation, which overrides our comparison rules. */
   readonly isCollated?: boolean
-  /** It is valid JSON or null. */
+  /** Whether the term always evaluates to valid JSON or null. */
   readonly isJson?: boolean
-  /** It is what `->>` gives. */
+  /** Whether the term is the result of `->>`. */
   readonly isField?: boolean
-  /** It is what `||` gives. */
+  /** Whether the term is the result of `||`. */
   readonly isConcatenation?: boolean
-  /** Its type in PostgreSQL is `numeric`, although SQLite holds a whole number as an integer. */
+  /** Whether the term would be `numeric` in PostgreSQL. SQLite stores such a value as an integer if it is whole. */
   readonly isDecimal?: boolean
-  /** It is 1, 0 or null. */
+  /** Whether the term always evaluates to 1, 0 or null. */
   readonly isCondition?: boolean
-  /** The expression where text is needed, if SQLite's conversion would change a field. */
+  /** The SQL to use where text is needed. Set if SQLite's own conversion to text would change a field's value. */
   readonly text?: string
-  /** It is a query in parentheses. */
+  /** Whether the term is a parenthesized subquery. */
   readonly isQuery?: boolean
 }
 
-/** An expression that SQLite would evaluate differently from PostgreSQL. Its statement must not run. */
+/** Thrown to reject an expression that SQLite would evaluate differently from PostgreSQL. */
 export class RefusedExpression extends Error {}
 
 const LIST = '"the list"'
 
-/** Whether it is non-deterministic, so that it must not be evaluated twice. */
+/** Whether a term is non-deterministic, and so must not be evaluated twice. */
 export function isRandom({ sql }: Term): boolean {
   return /\brandom(?:blob)?\(/.test(sql)
 }
@@ -44,7 +44,7 @@ export function sortKeySql(term: Term): string {
   return term.isCollated === true ? term.sql : `${FUNCTIONS.sortKey}(${term.literal ?? term.sql})`
 }
 
-/** Whether it is a string literal that is not JSON. */
+/** Whether a term is a string literal that is not JSON. */
 function isPlainText({ literal }: Term): boolean {
   if (literal?.startsWith("'") !== true) return false
   try {
@@ -55,13 +55,16 @@ function isPlainText({ literal }: Term): boolean {
   }
 }
 
-/** Whether a choice among these gives JSON, as `coalesce(value->'tags', '[]')` does. */
+/** Whether an expression that returns one of `results` yields JSON, as `coalesce(value->'tags', '[]')` does. */
 export function givesJson(results: readonly Term[]): boolean {
   const others = results.filter(({ isJson }) => isJson !== true)
   return others.length < results.length && others.every((one) => one.literal !== undefined && !isPlainText(one))
 }
 
-/** `value->'status' = 'new'` would never be true, because the JSON has quotation marks. */
+/**
+ * Rejects comparing JSON with plain text. `value->'status' = 'new'` is never true, because the JSON includes the
+ * quotes.
+ */
 function checkComparable({ isJson }: Term, other: Term): void {
   if (isJson === true && isPlainText(other))
     throw new RefusedExpression(`-> gives JSON, and ${other.sql} is not JSON. Use ->> to compare a field with text.`)
@@ -77,7 +80,7 @@ export function comparisonSql(a: Term, operator: Operator, b: Term): string {
   return `${FUNCTIONS[operator]}(${a.literal ?? a.sql}, ${b.literal ?? b.sql})`
 }
 
-/** The first pair that differs decides. */
+/** Compares two rows lexicographically. */
 function rowComparisonSql(a: readonly Term[], operator: Operator, b: readonly Term[]): string {
   const first = (sign: Operator): string => comparisonSql(a[0] as Term, sign, b[0] as Term)
   if (a.length === 1) return first(operator)
@@ -87,7 +90,7 @@ function rowComparisonSql(a: readonly Term[], operator: Operator, b: readonly Te
   return `(${first(operator.startsWith('<') ? '<' : '>')} or ${first('=')} and ${rest})`
 }
 
-/** For a field that is null, `->` gives the text `null`. */
+/** Converts JSON null to SQL null, because `->` returns the text `null` for a null field. */
 function withSqlNull({ sql, isJson }: Term): string {
   return isJson === true ? `nullif(${sql}, 'null')` : sql
 }
@@ -98,13 +101,17 @@ export function hasDecimal(terms: readonly Term[]): boolean {
 
 export function arithmeticSql(a: Term, operator: ArithmeticOperator, b: Term): string {
   if (operator === '/' && hasDecimal([a, b])) return `${FUNCTIONS.divideDecimals}(${withSqlNull(a)}, ${withSqlNull(b)})`
-  // Integer division surprises with fields, because the double 5.0 of a record is the 5 of JSON. So it gets a note.
+  // Add a note to integer division of fields. It is surprising there, because a record's double 5.0 becomes the integer
+  // 5 in JSON.
   if (operator === '/' && /->>|json_extract\(/.test(a.sql + b.sql))
     return `${FUNCTIONS.divideFields}(${withSqlNull(a)}, ${withSqlNull(b)})`
   return `${FUNCTIONS.calculate}(${withSqlNull(a)}, '${operator}', ${withSqlNull(b)})`
 }
 
-/** JSON can be joined with text. With anything else, its author may expect the merge of PostgreSQL's `jsonb`. */
+/**
+ * Rewrites `||`. JSON may be concatenated only with text, because otherwise the user may expect PostgreSQL's `jsonb`
+ * merge.
+ */
 export function concatSql(a: Term, b: Term): string {
   const hasText = [a, b].some((one) => one.isConcatenation === true || one.isField === true || isPlainText(one))
   if ((a.isJson === true || b.isJson === true) && !hasText)
@@ -118,7 +125,10 @@ export function asNumber(term: Term): string {
   return `${FUNCTIONS.number}(${withSqlNull(term)})`
 }
 
-/** SQLite would take any text, also "true", for false. A condition stays as it is, so that it can use an index. */
+/**
+ * Converts a term to a boolean, because SQLite treats even the text "true" as false. Conditions are left unwrapped, so
+ * that they can use an index.
+ */
 export function asCondition(term: Term): string {
   return term.isCondition === true ? term.sql : `${FUNCTIONS.condition}(${withSqlNull(term)})`
 }
@@ -130,19 +140,21 @@ export function nullSafeEqualSql(a: Term, b: Term): string {
   return /^null$/i.test(b.sql) ? native : `coalesce(${comparisonSql(a, '=', b)}, ${native})`
 }
 
-/** What an index for a join has of a value. */
+/** Returns the SQL for the key under which a join index stores the term. */
 export function joinKeySql({ sql, literal }: Term): string {
   return `${FUNCTIONS.joinKey}(${literal ?? sql})`
 }
 
-/** A field that becomes text keeps all its digits, and a value is the displayed text. */
+/**
+ * Returns the SQL for a term as text. Fields keep all their digits, and the `value` column becomes its displayed text.
+ */
 export function asText({ sql, text, column }: Term): string {
   return text ?? (column === 'value' ? `${FUNCTIONS.text}(${sql})` : sql)
 }
 
 type KeyOf = (term: Term, at: number) => string
 
-/** A row, or a query with one. */
+/** Applies `keyOf` to each column of a row or a subquery. */
 function rowKeys({ sql, parts }: Term, width: number, keyOf: KeyOf = sortKeySql): string {
   if (parts !== undefined) return `(${parts.map(keyOf).join()})`
   const names = Array.from({ length: width }, (_, at) => `v${at}`)
@@ -150,7 +162,7 @@ function rowKeys({ sql, parts }: Term, width: number, keyOf: KeyOf = sortKeySql)
   return `(with ${LIST}(${names.join()}) as (select * from ${sql}) select ${keys.join()} from ${LIST})`
 }
 
-/** Up to this many values are compared one by one. SQLite looks the others up. */
+/** An `in` list up to this length becomes a chain of comparisons. A longer list uses SQLite's lookup. */
 const MAX_COMPARED = 8
 
 export function inList(term: Term, list: readonly Term[]): string {
@@ -176,7 +188,10 @@ export function inQuery(term: Term, query: string): string {
 
 const MAX_COLUMNS = 5
 
-/** Each column is equal by its sort key or by its cross key. SQLite only runs the query for these if the keys of a join are equal. */
+/**
+ * Rewrites `(a, b) in (select …)`. Each column may match by sort key or by cross key. The costly cross key combinations
+ * are tried only if the join keys match.
+ */
 function rowInQuery(row: Term, width: number, query: string): string {
   const among = (left: KeyOf, right = left): string =>
     `${rowKeys(row, width, left)} in ${rowKeys({ sql: `(${query})` }, width, right)}`
@@ -190,16 +205,16 @@ function rowInQuery(row: Term, width: number, query: string): string {
   return `(${among(sortKeySql)} or ${among(joinKeySql)} and (${others.join(' or ')}))`
 }
 
-/** Accepts JSON as defined by RFC 8259, and SQLite's binary form of it. */
+/** The `json_valid` flags that accept RFC 8259 JSON and SQLite's binary JSON. */
 const JSON_FORMS = 5
 
 /**
- * SQLite aborts a statement when it looks up a field in text that is not JSON. One such record must not hide the others, so a column gives null, with a
- * note. In any other expression it remains an error.
+ * Makes a column that is not JSON evaluate to null, with a note. Otherwise a field lookup in one such record would
+ * abort the whole statement. For expressions other than columns, it remains an error.
  */
 export function onlyJson({ sql, column }: Term): string {
   if (column === undefined) return sql
-  // Keys and values are counted when the records are read.
+  // Keys and values need no note here, because non-JSON ones are counted while the records are loaded.
   const otherwise = column === 'key' || column === 'value' ? 'null' : `${FUNCTIONS.notJson}(${sql})`
   return `iif(json_valid(${sql}, ${JSON_FORMS}), ${sql}, ${otherwise})`
 }
@@ -210,7 +225,7 @@ export interface Call {
   readonly values: readonly Term[]
   /** What follows the last argument, such as `order by` or the type of a cast. */
   readonly rest: string
-  /** `filter` and `over`. */
+  /** The call's `filter` and `over` clauses. */
   readonly clauses: string
 }
 
@@ -223,7 +238,10 @@ const HAS_DOMAIN = /^(?:sqrt|pow|power|ln|log|log2|log10|asin|acos|acosh|atanh)$
 const READS_TIME = /^(?:date|time|datetime|julianday|unixepoch|strftime|timediff)$/
 const WRITES_JSON = /^jsonb?_(?:array|object|group_array|group_object|insert|replace|set|quote)$/
 
-/** A call that returns one of its arguments, each converted with `result`. Null for any other call. */
+/**
+ * Rewrites a call that returns one of its arguments, such as `coalesce`, applying `result` to each. Returns null for
+ * other calls.
+ */
 export function selectorCallSql({ name, values }: Call, result: (term: Term) => string): string | null {
   if (name === 'coalesce' || name === 'ifnull') return `${name}(${values.map(result).join()})`
   if (name === 'iif' || name === 'if')
@@ -249,7 +267,7 @@ function castOperand(term: Term, type: string): string {
   return /blob/i.test(type) ? term.sql : asNumber(term)
 }
 
-/** The time is checked, unless the modifier after it gives the unit of a number. */
+/** Wraps the time argument of a date function in a check, unless the next modifier gives the unit of a numeric time. */
 function timeArguments(name: string, values: readonly string[]): readonly string[] {
   const timeAt = name === 'strftime' ? 1 : 0
   if (/^'(?:unixepoch|julianday|auto)'$/i.test(values[timeAt + 1] ?? '')) return values
@@ -267,11 +285,12 @@ export function callSql({ name, isDistinct, values, rest, clauses }: Call): stri
   if (name === 'min' || name === 'max')
     return `${FUNCTIONS.unranked}(${call(values.map(({ sql, literal }) => `${FUNCTIONS.ranked}(${literal ?? sql})`))})`
   if (name === 'count' && isDistinct) return call([sortKeySql(first)])
-  // SQLite takes a type that it does not know for a numeric one.
+  // Map `string` to `text`, because SQLite treats an unknown type as numeric.
   if (name === 'cast' && /\bstring\b/i.test(rest)) return `cast(${asText(first)} as text)`
   if (name === 'cast') return call([castOperand(first, rest)])
   if (READS_TEXT.test(name)) return call(values.map(asText))
-  // These give null for invalid arguments. The text of the arguments is null if one of them is.
+  // Report a call that returns null because of invalid arguments. If an argument is itself null, the concatenated
+  // argument text is null too.
   const checked = (sql: string, report: string): string =>
     `coalesce(${sql}, ${report}('${name}', (${plain.join(") || ', ' || (")})))`
   if (HAS_DOMAIN.test(name)) return checked(call(values.map(asNumber)), FUNCTIONS.outOfDomain)

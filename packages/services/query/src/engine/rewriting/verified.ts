@@ -1,8 +1,8 @@
 import { type Call, DECIMAL_TYPE } from './terms.ts'
 
 /**
- * The functions, casts and keywords that `e2e/postgres-queries.test.ts` compares with PostgreSQL. That test fails unless
- * its queries use exactly these. A statement with any other one runs by SQLite's rules, and its result has a note.
+ * The functions, casts and keywords that `e2e/postgres-queries.test.ts` checks against PostgreSQL. That test enforces
+ * that the list is exact. Any other construct follows SQLite's rules, and adds a note to the result.
  */
 export const VERIFIED: ReadonlySet<string> = new Set([
   ...'count sum avg min max row_number rank dense_rank lag lead first_value last_value'.split(' '),
@@ -12,18 +12,27 @@ export const VERIFIED: ReadonlySet<string> = new Set([
   ...'text varchar int integer bigint real decimal numeric boolean'.split(' ').map((type) => `cast as ${type}`),
 ])
 
-/** The keywords of SQLite's clauses that have rules of their own. `Spellings` judges those that compare whole rows. */
+/** Clause keywords with SQLite-specific behavior. Keywords that compare whole rows are handled by `Spellings`. */
 export const SPECIAL_CLAUSE = /^(?:recursive|natural)$/
 
-/** With more arguments, these are other functions: `max(a, b)` is no aggregate, and gives null if either is null. */
+/**
+ * The verified argument counts. Extra arguments change these functions: `max(a, b)` is not an aggregate, and returns
+ * null if either is null.
+ */
 const MAX_ARGUMENTS: Readonly<Record<string, number>> = { min: 1, max: 1, json_extract: 2, iif: 3 }
 const FIRST_MODIFIER: Readonly<Record<string, number>> = { date: 1, datetime: 1, unixepoch: 1, strftime: 2 }
-/** Months and years are not listed, because for SQLite a month after 31 January is in March. */
+/**
+ * The verified date modifiers. Adding months or years is excluded, because in SQLite 31 January plus a month is in
+ * March.
+ */
 const VERIFIED_MODIFIER = /^'(?:unixepoch|start of (?:day|month|year)|[+-]?\d+ (?:second|minute|hour|day)s?)'$/i
 
-/** The name of a call in `VERIFIED`. A form of a function that is not compared has a name of its own. */
+/**
+ * Returns the name under which a call is looked up in `VERIFIED`. Unverified forms of a function get distinct names.
+ */
 export function constructName({ name, isDistinct, values, rest }: Call): string {
-  // SQLite ignores the size of a type, so only that of a decimal is omitted.
+  // Keep a type's size in the name, except for decimals. SQLite ignores sizes, so such a cast must not count as
+  // verified.
   if (name === 'cast') return `cast ${(DECIMAL_TYPE.exec(rest)?.[0] ?? rest).trim().toLowerCase().replace(' ( ', '(')}`
   if (isDistinct) return `${name}(distinct)`
   if (values.length > (MAX_ARGUMENTS[name] ?? Infinity)) return `${name} with ${values.length} arguments`

@@ -2,12 +2,12 @@ import { bytesText, type Draws, listOf, narrowed, objectOf, type RandomCase, sam
 
 interface Shape {
   readonly schema: unknown
-  /** Its name as the branch of a union. */
+  /** The type's name as a branch of a union. */
   readonly name: string
   readonly draw: () => Sample
 }
 
-/** A random Avro record with values. */
+/** Generates a random Avro record schema with sample values. */
 export function avroCase(draws: Draws): RandomCase {
   const { schema, draw } = record(draws, 2)
   return { schema: JSON.stringify(schema), samples: draws.several(3, 3, draw) }

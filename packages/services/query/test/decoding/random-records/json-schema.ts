@@ -5,7 +5,7 @@ interface Shape {
   readonly draw: () => Sample
 }
 
-/** A random JSON schema of an object with values. Serializers get the text that is shown. */
+/** Generates a random JSON schema of an object, with sample values. Serializers take the displayed text as input. */
 export function jsonSchemaCase(draws: Draws): RandomCase {
   const { schema, draw } = object(draws, 2)
   const head = { $schema: 'http://json-schema.org/draft-07/schema#', title: `Record${draws.next()}` }
@@ -41,7 +41,7 @@ function anyShape(draws: Draws, depth: number): Shape {
 
 function scalar(draws: Draws): Shape {
   const whole = (value: bigint): Sample => ({ given: null, shown: `${value}`, program: narrowed(value) })
-  // JSON does not tell a large double from an integer.
+  // Avoid large doubles, which JSON cannot distinguish from integers.
   const fraction = (value: number): Sample => same(Math.abs(value) < 2 ** 53 ? value : 1 / value)
   const cents = (text: string): Sample => ({ given: null, shown: text, program: Number(text) })
   return draws.pick<Shape>([

@@ -9,14 +9,14 @@ interface Shape {
 
 interface Member {
   readonly text: string
-  /** The fields that are set, by their names in JSON. */
+  /** Generates values for the fields that are set, keyed by their JSON names. */
   readonly draw: () => readonly (readonly [string, Sample])[]
 }
 
 const IMPORTS = ['any', 'duration', 'struct', 'timestamp', 'wrappers']
 const INTEGERS = ['int', 'uint', 'sint', 'fixed', 'sfixed']
 
-/** A random .proto file with values of its last message. */
+/** Generates a random .proto file, with sample values of its last message. */
 export function protobufCase(draws: Draws): RandomCase {
   const file = new ProtoFile(draws)
   const { type, draw } = file.message(2, file.declarations)

@@ -1,16 +1,18 @@
 import type { SeededRandom } from '@millrace/runtime'
 
-/** One value in the forms in which programs give and get it. None of them is computed by the product. */
+/**
+ * One value as serializer input, displayed JSON and decoded result. None of these is computed by the code under test.
+ */
 export interface Sample {
-  /** For a serializer in another language: Protobuf's own JSON, and for Avro a list that begins with the type. */
+  /** The input for a serializer in another language: Protobuf JSON, or for Avro a list that begins with the type. */
   readonly given: unknown
-  /** The JSON that people see. */
+  /** The JSON that is displayed to users. */
   readonly shown: string
-  /** What the client's format returns. */
+  /** The value that the client's deserializer returns. */
   readonly program: unknown
 }
 
-/** A schema with values. */
+/** A schema with sample values. */
 export interface RandomCase {
   readonly schema: string
   /** The full name of the message, for Protobuf. */
@@ -21,7 +23,7 @@ export interface RandomCase {
 const TEXTS = ['', 'null', 'Müller', '😀', 'a"b\\\n', '12.50', '2026-01-31', '\uFFFD', 'tea']
 const DOUBLES = [0, 0.1, 19.99, -1.5e-7, 1e21, 5e-324, Number.MAX_VALUE, 2 ** 53 + 2]
 
-/** Draws the parts of values, often at the edges of their types. */
+/** Generates random primitive values, biased toward the limits of their types. */
 export class Draws {
   private readonly random: SeededRandom
   private names = 0
@@ -42,7 +44,7 @@ export class Draws {
     return Array.from({ length: min + this.below(max - min + 1) }, (_, at) => draw(at))
   }
 
-  /** A number that no other name has. */
+  /** Returns a unique number for use in a name. */
   next(): number {
     return ++this.names
   }
@@ -68,18 +70,18 @@ export class Draws {
     return Number.isFinite(any) && this.below(2) === 0 ? any : this.pick(DOUBLES)
   }
 
-  /** Every float tells six digits apart, so this is the shortest form of its float. */
+  /** Returns a number with at most six digits, which always survives a round trip through a 32-bit float. */
   float(): number {
     return Number(`${this.below(1_999_999) - 999_999}e${this.below(40) - 25}`)
   }
 
-  /** Milliseconds between 1875 and 2096. */
+  /** Returns a timestamp between the years 1875 and 2096. */
   timeMs(): number {
     return this.below(7e12) - 3e12
   }
 }
 
-/** An integer as programs get it. */
+/** Converts an integer as deserializers do: to a number if that is safe, otherwise to a bigint. */
 export function narrowed(integer: bigint): number | bigint {
   return Number.isSafeInteger(Number(integer)) ? Number(integer) : integer
 }
@@ -104,12 +106,15 @@ export function objectOf(parts: readonly (readonly [string, Sample])[]): Sample 
   }
 }
 
-/** A value that is the same in all forms. */
+/** A sample whose input, displayed and decoded forms are all the same. */
 export function same(value: unknown): Sample {
   return { given: value, shown: JSON.stringify(value), program: value }
 }
 
-/** A program's value with plain objects, and with names that do not depend on the form in which a Protobuf schema was registered. */
+/**
+ * Normalizes a decoded value for comparison: plain objects, and field names independent of how the Protobuf schema was
+ * registered.
+ */
 export function comparable(value: unknown): unknown {
   if (typeof value !== 'object' || value === null || value instanceof Date) return value
   if (value instanceof Uint8Array) return Buffer.from(value)

@@ -12,7 +12,7 @@ import {
 import { Comparison, mergeProblems, NONE, type Problems } from '../comparison.ts'
 import type { Incompatibility } from '../parsed-schema.ts'
 
-/** For each type of a writer, the other types that a reader may have: the promotions of Avro's specification. */
+/** Avro's type promotions: for each writer type, the other types that can read it. */
 const PROMOTIONS: Readonly<Partial<Record<AvroType['type'], readonly AvroType['type'][]>>> = {
   int: ['long', 'float', 'double'],
   long: ['float', 'double'],
@@ -21,7 +21,7 @@ const PROMOTIONS: Readonly<Partial<Record<AvroType['type'], readonly AvroType['t
   bytes: ['string'],
 }
 
-/** Why values of the type `writer` can't be read as `reader`, by the rules for schema resolution. */
+/** Returns the reasons why `reader` cannot read values of `writer`, by Avro's schema resolution rules. */
 export function avroProblems(reader: AvroType, writer: AvroType): Problems {
   return resolution().problems(reader, writer, '')
 }
@@ -50,7 +50,7 @@ function compareTypes(types: Comparison<AvroType>, reader: AvroType, writer: Avr
   return [problem('TYPE_MISMATCH', path, `${describeType(writer)} can't be read as ${describeType(reader)}`)]
 }
 
-/** The branch of the reader's union that reads this type. */
+/** Finds the branch of the reader's union that can read the writer's type. */
 export function branchFor(
   types: Comparison<AvroType>,
   reader: UnionType,
@@ -59,12 +59,12 @@ export function branchFor(
 ): AvroType | undefined {
   types.countLookups(reader.branches.length)
   const reads = (branch: AvroType): boolean => types.problems(branch, writer, path).length === 0
-  // Unions of all events of a topic can have hundreds of branches, which are not all compared with each other.
+  // Try the branch of the same name first. Unions can have hundreds of branches, so comparing all pairs is too slow.
   const same = reader.branches.find((branch) => describeType(branch) === describeType(writer))
   return same !== undefined && reads(same) ? same : reader.branches.find(reads)
 }
 
-/** Any branch may have been written, so the reader must know all of them. */
+/** Checks that the reader can read every branch of the writer's union. */
 function compareBranches(types: Comparison<AvroType>, reader: AvroType, writer: UnionType, path: string): Problems {
   const found = writer.branches.map((branch, index) =>
     types.problems(reader, branch, reader.type === 'union' ? `${path}/${index}` : path),
@@ -88,7 +88,7 @@ function compareRecords(types: Comparison<AvroType>, reader: RecordType, writer:
   return mergeProblems(compareNames(reader, writer, path), ...found)
 }
 
-/** For each field of the reader the writer's field that it is read from. */
+/** Returns the writer's field that corresponds to each field of the reader. */
 export function matchWriterFields(reader: RecordType, writer: RecordType): readonly (Field | undefined)[] {
   const written = new Map(writer.fields.map((field) => [field.name, field]))
   return reader.fields.map(({ name, aliases }) =>
@@ -119,7 +119,10 @@ function compareFixed(reader: FixedType, writer: FixedType, path: string): Probl
   return [...names, problem('FIXED_SIZE_MISMATCH', `${path}/size`, what)]
 }
 
-/** Namespaces may differ. Aliases are those of the reader and name the writer's type in full. */
+/**
+ * Checks that two named types match, ignoring namespaces. A reader's alias also matches if it is the writer's full
+ * name.
+ */
 function compareNames(
   reader: RecordType | EnumType | FixedType,
   writer: RecordType | EnumType | FixedType,

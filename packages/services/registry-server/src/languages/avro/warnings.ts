@@ -2,7 +2,10 @@ import { type AvroType, unwrapNumber } from '@millrace/schema-model'
 import { Comparison, mergeProblems, NONE, type Problems } from '../comparison.ts'
 import { branchFor, problem, resolution, matchWriterFields } from './compatibility.ts'
 
-/** Where the reader interprets the same bytes as a different value than the writer. Confluent's registry does not compare logical types. */
+/**
+ * Finds places where the reader and the writer interpret the same bytes differently. Confluent's registry misses these,
+ * because it ignores logical types.
+ */
 export function avroWarnings(reader: AvroType, writer: AvroType): Problems {
   const types = resolution()
   const pairs: Comparison<AvroType> = new Comparison((reader, writer, path) => {
@@ -31,7 +34,8 @@ type Extras = Readonly<Record<string, unknown>>
 function compareLogicalTypes(reader: Extras, writer: Extras, path: string): Problems {
   const [now, before] = [reader['logicalType'], writer['logicalType']]
   if (now === 'decimal' && before === 'decimal') return compareDecimals(reader, writer, path)
-  // A number stays the same if it gets or loses a unit, but the bytes of a decimal mean nothing else.
+  // Adding or removing a logical type leaves a number intact. Decimals are the exception, because their bytes are
+  // meaningless without it.
   const isHarmless = (now === undefined || before === undefined) && now !== 'decimal' && before !== 'decimal'
   if (now === before || isHarmless) return NONE
   const named = (type: unknown): string => (typeof type === 'string' ? type : 'no logical type')

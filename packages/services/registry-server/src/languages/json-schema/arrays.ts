@@ -44,7 +44,10 @@ function compareElement(
   ])
 }
 
-/** `OPEN`: anything may follow; `CLOSED`: nothing; `PARTIALLY_OPEN`: what matches a schema. */
+/**
+ * Classifies the rule for additional elements: `OPEN` allows any, `CLOSED` none, and `PARTIALLY_OPEN` those that match
+ * a schema.
+ */
 export function contentModel(others: Part): string {
   const { kind } = dereference(others)
   return kind === 'anything' ? 'OPEN' : kind === 'nothing' ? 'CLOSED' : 'PARTIALLY_OPEN'

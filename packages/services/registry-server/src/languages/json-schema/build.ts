@@ -38,7 +38,10 @@ const SIGNS = {
 const TYPES = [...Object.keys(SIGNS), 'boolean', 'null']
 const COMBINATIONS = ['allOf', 'anyOf', 'oneOf'] as const
 
-/** Keywords that Confluent's registry does not compare, with those of them that have schemas, and the others that belong to them. */
+/**
+ * The constraints that Confluent's registry does not compare. Each lists its keywords that hold schemas, and those that
+ * hold plain values.
+ */
 const UNCOMPARED = {
   if: { schemas: ['if', 'then', 'else'], values: [] },
   contains: { schemas: ['contains'], values: ['minContains', 'maxContains'] },
@@ -46,12 +49,15 @@ const UNCOMPARED = {
   format: { schemas: [], values: ['format'] },
 } as const
 
-/** Who interprets a schema. Confluent's registry ignores some constraints, and infers a missing `type`. Some validators apply all keywords, others only those of the schema's draft. */
+/**
+ * Whose rules are used to read a schema. Confluent's registry ignores some constraints, and infers a missing `type`.
+ * Some validators apply all keywords, others only those of the schema's draft.
+ */
 export type Interpretation = 'registry' | 'validator' | 'validator of its draft'
 
 /**
- * Turns JSON into parts. It rejects only what it can't understand. Unknown keywords are ignored, and so are limits and patterns whose value has the wrong type,
- * but these still imply the type of a schema without `type`.
+ * Converts a JSON schema to `Part`s, and rejects only what it cannot interpret. It ignores unknown keywords. A limit or
+ * pattern with a wrongly typed value is ignored too, but still implies a missing `type`.
  */
 export class PartBuilder {
   private readonly documents: Documents
@@ -110,7 +116,7 @@ export class PartBuilder {
         return signs.map(([type]) => this.ofType(type, schema, location))
       return [{ kind: 'anyOf', parts: TYPES.map((one) => this.ofType(one, schema, location)) }]
     }
-    // A keyword of OpenAPI, which ajv supports.
+    // `nullable` is an OpenAPI keyword, which ajv supports.
     const types = this.isExact && schema['nullable'] === true ? [type, 'null'].flat() : type
     if (!Array.isArray(types)) return [this.ofType(types, schema, location)]
     return [{ kind: 'anyOf', parts: Array.from(new Set(types), (one) => this.ofType(one, schema, location)) }]
@@ -169,7 +175,8 @@ export class PartBuilder {
           parts,
         )
       })
-    // What these require depends on all other keywords, and on the schemas that those refer to.
+    // The meaning of the `unevaluated*` keywords depends on all sibling keywords, and on the schemas that they refer
+    // to.
     const open = UNEVALUATED.filter((keyword) => keyword in schema && unevaluated(schema, keyword) === undefined)
     const beside = (): readonly Part[] => [
       ...this.references(schema, location),
@@ -199,7 +206,7 @@ export class PartBuilder {
     }
   }
 
-  /** Since draft 2019-09 there are two keywords for what was `dependencies`. */
+  /** Reads `dependencies`, and the two keywords that replaced it in draft 2019-09. */
   private dependencies(schema: Json, location: SchemaLocation): Pick<ObjectPart, 'needs' | 'dependents'> {
     const needs = new Map<string, ReadonlySet<string>>()
     const dependents = new Map(this.named(schema, 'dependentSchemas', location))
@@ -212,10 +219,13 @@ export class PartBuilder {
     return { needs, dependents }
   }
 
-  /** Draft 2020-12 calls the first elements `prefixItems` and the others `items`, which were `items` and `additionalItems`. */
+  /**
+   * Reads the array keywords. Draft 2020-12 renamed the tuple form of `items` to `prefixItems`, and `additionalItems`
+   * to `items`.
+   */
   private arrays(schema: Json, location: SchemaLocation): ArrayPart {
     const { items, prefixItems } = schema
-    // Validators ignore it without a list of items.
+    // Validators ignore `additionalItems` unless `items` is a list.
     const additional = this.isExact && !Array.isArray(items) ? undefined : schema['additionalItems']
     const additionalItems = additional === undefined ? unevaluated(schema, 'unevaluatedItems') : additional
     const first = Array.isArray(prefixItems) ? prefixItems : Array.isArray(items) ? items : []
@@ -246,10 +256,13 @@ function condition(keyword: string, value: unknown, schemas: readonly Part[] = [
 
 const UNEVALUATED = ['unevaluatedProperties', 'unevaluatedItems']
 
-/** Keywords whose schemas can describe further parts of the same value. */
+/** Keywords that apply further schemas to the same value, and so affect the `unevaluated*` keywords. */
 const BESIDE = ['$ref', '$dynamicRef', ...COMBINATIONS, 'not', 'if', 'dependentSchemas', 'dependencies', 'contains']
 
-/** Without other schemas for the same value, this is what `additionalProperties` or `additionalItems` mean. */
+/**
+ * Returns the value of an `unevaluated*` keyword if no other schema applies. It then acts like `additionalProperties`
+ * or `additionalItems`.
+ */
 function unevaluated(schema: Json, keyword: string): unknown {
   return BESIDE.some((other) => other in schema) ? undefined : schema[keyword]
 }
@@ -318,7 +331,7 @@ function object(schema: Json, keyword: string): Json {
 }
 
 function readStrings(value: unknown, keyword: string): readonly string[] {
-  // Drafts before 4 had a flag at the property itself.
+  // Before draft 4, `required` was a boolean on the property itself.
   if (typeof value === 'boolean') return []
   if (!Array.isArray(value) || !value.every((one) => typeof one === 'string'))
     throw new InvalidSchema(`"${keyword}" of a JSON schema must be an array of names`)
@@ -337,7 +350,7 @@ const SINCE_2019 = [
   '$recursiveRef',
 ]
 
-/** A schema of this document without the keywords of later drafts. A document that names no draft is of draft 7. */
+/** Removes the keywords that are newer than the document's draft. The default is draft 7. */
 function restrictToDraft(document: unknown, schema: object): Readonly<Record<string, unknown>> {
   const { $schema } = document as { readonly $schema?: unknown }
   const draft = typeof $schema === 'string' ? $schema : ''

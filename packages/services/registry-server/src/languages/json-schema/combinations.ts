@@ -27,7 +27,7 @@ function compareWriterParts(comparison: PartComparison, reader: Part, writer: Co
   const found = writer.parts.map((part) => compare(comparison, reader, part, path))
   if (writer.kind !== 'allOf') return mergeProblems(...found)
   if (found.some((problems) => problems.length === 0)) return NONE
-  // The problems with a part of the same kind show what has changed.
+  // Prefer the problems with a writer's part of the same kind, because they best show what changed.
   return found[writer.parts.findIndex((part) => dereference(part).kind === reader.kind)] ?? mergeProblems(...found)
 }
 
@@ -35,7 +35,7 @@ function compareWriterParts(comparison: PartComparison, reader: Part, writer: Co
 function compareAll(comparison: PartComparison, reader: Combination, writer: Part, path: string): Problems {
   const written = writer.kind === 'allOf' ? writer.parts : []
   const found = reader.parts.map((part, at) => {
-    // Most versions have their schemas in the same order.
+    // Try the schema at the same index first, because new versions usually keep the order.
     const same = written[at]
     return same !== undefined && compare(comparison, part, same, path).length === 0
       ? NONE
@@ -49,7 +49,10 @@ function compareAll(comparison: PartComparison, reader: Combination, writer: Par
   return [problem(countOf(reader) > countOf(writer) ? 'PRODUCT_TYPE_EXTENDED' : CHANGED, path, what)]
 }
 
-/** The values of an `allOf` are those of each of its schemas, so the reader needs to allow only those of the whole, or of one. */
+/**
+ * Compares with a writer's `allOf`. Its values match every member, so the reader need only accept the whole or any one
+ * member.
+ */
 function compareWithAll(
   comparison: PartComparison,
   reader: Combination,
@@ -72,17 +75,18 @@ function compareSums(
   path: string,
 ): Problems | null {
   const found = isWider(reader, writer) ? compareBranches(comparison, reader, allowedValues(writer), path) : null
-  // The writer's schema may have become one of the reader's. Unions of hundreds of events are not tried branch by branch for that.
+  // The writer's whole union may now be one branch of the reader. Check that only if the reader has a nested union,
+  // because unions can have hundreds of branches.
   if (found?.length === 0 || !reader.parts.map(dereference).some(isSum)) return found
   return compareBranches(comparison, reader, { branches: [writer] }, path) ?? found
 }
 
-/** What a writer allows: values of any of these schemas. */
+/** The values that a writer allows, as a union of `branches`. */
 interface Values {
   readonly branches: readonly Part[]
-  /** No value matches two of them. */
+  /** Whether no value matches more than one branch. */
   readonly isExclusive?: boolean
-  /** All values match this schema, too. */
+  /** An additional schema that all the values match. */
   readonly within?: Part
 }
 
@@ -90,7 +94,10 @@ function allowedValues({ kind, parts }: Combination): Values {
   return { branches: parts, isExclusive: kind === 'oneOf' }
 }
 
-/** Compares with the reader's `anyOf` or `oneOf`. Null if it has no schema for some values. */
+/**
+ * Compares the writer's branches with the reader's `anyOf` or `oneOf`. Returns null if the reader has no match for a
+ * branch.
+ */
 function compareBranches(
   comparison: PartComparison,
   reader: Combination,
@@ -100,10 +107,11 @@ function compareBranches(
   const { parts: read } = reader
   const { branches, isExclusive = false, within } = values
   const allows = (one: Part, other: Part): boolean => compare(comparison, one, other, path).length === 0
-  /** For each branch the number of the reader's schema that allows it. */
+  /** For each of the writer's branches, the index of the reader's branch that accepts it. */
   const readers: number[] = []
   for (const branch of branches) {
-    // Most versions have their schemas in the same order, so the search resumes where the last one stopped. There can be hundreds.
+    // Resume the search after the previous match. There can be hundreds of branches, and new versions usually keep
+    // their order.
     const next = (readers.at(-1) ?? -1) + 1
     const step = read.findIndex((_, offset) => allows(read[(next + offset) % read.length] as Part, branch))
     if (step < 0) return null
@@ -112,7 +120,7 @@ function compareBranches(
   if (reader.kind !== 'oneOf') return NONE
   const overlapping = read.findIndex((one, at) => {
     const own = branches[readers.indexOf(at)]
-    // It allows no more than before, when the values of the other branches did not match it.
+    // A branch that was exclusive for the writer and has not been widened cannot overlap the others.
     if (isExclusive && own !== undefined && allows(own, one)) return false
     if (within !== undefined && areDisjoint(comparison, within, one)) return false
     return branches.some((branch, index) => readers[index] !== at && !areDisjoint(comparison, branch, one))
@@ -127,7 +135,10 @@ function isSum(part: Part): part is Combination {
   return part.kind === 'anyOf' || part.kind === 'oneOf'
 }
 
-/** Whether the reader's way to combine schemas allows at least what the writer's does. With a single schema they all mean the same. */
+/**
+ * Whether the reader's combinator is at least as permissive as the writer's. With a single member, all combinators are
+ * equivalent.
+ */
 function isWider(reader: Combination, writer: Combination): boolean {
   if (reader.kind === writer.kind || writer.kind === 'allOf' || reader.kind === 'anyOf') return true
   return countOf(writer) === 1 && (reader.kind !== 'allOf' || countOf(reader) === 1)

@@ -4,7 +4,7 @@ import { type Part, dereference } from './parts.ts'
 
 export type PartComparison = Comparison<Part>
 
-/** Why values that match `writer` may not match `reader`. */
+/** Returns the reasons why values that match `writer` may not match `reader`. */
 export function compare(comparison: PartComparison, reader: Part, writer: Part, path: string): Problems {
   return comparison.problems(dereference(reader), dereference(writer), path)
 }

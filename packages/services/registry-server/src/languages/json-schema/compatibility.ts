@@ -7,8 +7,9 @@ import { compareObjects } from './objects.ts'
 import { type Condition, type Enumeration, isCombination, type Limits, NAMES, type Part } from './parts.ts'
 
 /**
- * Why values that match `writer` may not match `reader`, by the rules of Confluent's registry. They are stricter than they seem: an object may have any
- * additional property unless its schema forbids it, so a new property may already be in use for something else.
+ * Returns the reasons why values that match `writer` may not match `reader`, by the rules of Confluent's registry. Even
+ * adding a property can be incompatible: unless additional properties were forbidden, old records may already use its
+ * name.
  */
 export function jsonProblems(reader: Part, writer: Part): Problems {
   const comparison: PartComparison = new Comparison((reader, writer, path) =>
@@ -34,7 +35,7 @@ function comparePlain(comparison: PartComparison, reader: Part, writer: Part, pa
   if (reader.kind === 'enumeration' && writer.kind === 'enumeration')
     return compareValues(comparison, reader, writer, path)
   if (reader.kind === 'not' && writer.kind === 'not') {
-    // What the reader rejects must have been rejected by the writer, too.
+    // `not` reverses the direction: whatever the reader rejects, the writer must have rejected too.
     if (compare(comparison, writer.part, reader.part, `${path}/not`).length === 0) return NONE
     return [problem('NOT_TYPE_EXTENDED', `${path}/not`, 'the reader rejects values that the writer allows')]
   }
@@ -64,7 +65,10 @@ function compareCondition(
   ]
 }
 
-/** Without a copy of the values, because a long list may be compared with each of many branches. */
+/**
+ * Whether `part` allows every value of an enum. Avoids copying the values, because a long enum may be checked against
+ * many branches.
+ */
 function allFit(comparison: PartComparison, { values }: Enumeration, part: Part): boolean {
   for (const value of values) if (!fits(comparison, JSON.parse(value), part)) return false
   return true

@@ -1,7 +1,7 @@
 import { allReferences, parseExactJson } from '@millrace/schema-model'
 import { InvalidSchema, type ResolvedReference } from '../parsed-schema.ts'
 
-/** A location in one of the documents. */
+/** The location of a subschema within a JSON Schema document. */
 export interface SchemaLocation {
   readonly schema: unknown
   readonly document: Document
@@ -16,7 +16,7 @@ interface Document {
   named?: ReadonlyMap<string, SchemaLocation>
 }
 
-/** The base URI of a schema without an `$id`, so that `a.json` and `./a.json` are the same file there, too. */
+/** The base URI of a schema without an `$id`. It lets `a.json` and `./a.json` resolve to the same file. */
 const NOWHERE = 'schema:///'
 
 /** A schema and all that it refers to. */
@@ -41,7 +41,8 @@ export class Documents {
   find(reference: string, from: SchemaLocation): SchemaLocation | null {
     const [file = '', fragment = ''] = reference.split('#', 2)
     const uri = withoutFragment(absolute(file, from.base))
-    // A part with an `$id` is a schema of its own, but some refer to the whole document from inside it.
+    // References inside a subschema with an `$id` should be relative to it, but some schemas mean the whole document,
+    // so try both.
     const inside = indexAnchors(from.document).get(uri)
     const document = file === '' ? from.document : (this.byName.get(uri) ?? this.byName.get(file))
     const outside = document === undefined ? null : { schema: document.root, document, base: document.uri }
@@ -61,11 +62,11 @@ function resolveFragment(location: SchemaLocation, fragment: string): SchemaLoca
 export function idOf(schema: unknown): string | null {
   if (typeof schema !== 'object' || schema === null) return null
   const { $id, id } = schema as { $id?: unknown; id?: unknown }
-  // Before draft 6 it had another name, which may also be that of a property.
+  // Before draft 6, `$id` was called `id`. Check its type, because `id` is also a common property name.
   return typeof $id === 'string' ? $id : typeof id === 'string' ? id : null
 }
 
-/** References are resolved against the enclosing URI, which is slow if that is very long. */
+/** The maximum length of a URI. Resolving references against a very long base URI is slow. */
 const MAX_IN_URI = 4000
 
 export function absolute(reference: string, base: string): string {

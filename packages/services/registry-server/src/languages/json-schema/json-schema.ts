@@ -27,7 +27,7 @@ class JsonSchema implements ParsedSchema {
     return normalizedJson(this.canonical)
   }
 
-  /** With rounded numbers, as Karapace has them also without normalization. */
+  /** Returns the text with sorted members and rounded numbers, as Karapace stores it even without normalization. */
   legacyText(): string {
     return sortedJson(parseExactJson(this.canonical))
   }

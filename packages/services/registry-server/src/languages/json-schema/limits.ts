@@ -28,13 +28,13 @@ function compareMultiples(reader: NumberPart, writer: NumberPart, path: string):
   return [problem(isMultiple(now, before) ? 'MULTIPLE_OF_EXPANDED' : 'MULTIPLE_OF_CHANGED', path, what)]
 }
 
-/** Fractions such as 0.1 have no exact quotient. */
+/** Whether `large` is a multiple of `small`, allowing for the rounding errors of fractions such as 0.1. */
 function isMultiple(large: number, small: number): boolean {
   const quotient = large / small
   return Math.abs(quotient - Math.round(quotient)) < 4 * Number.EPSILON * Math.abs(quotient)
 }
 
-/** A reader's limit must not be tighter than that of the writer, which may have none. */
+/** Checks that the reader has not added or tightened a limit. */
 export function compareLimits(reader: Limits, writer: Limits, path: string): Problems {
   return Object.entries(reader).flatMap(([keyword, now]) => {
     const before = writer[keyword]

@@ -102,10 +102,13 @@ export function propertySchemas(
 
 /** The maximum length of a pattern in characters, and its maximum `patternCost`. */
 const MAX_PATTERN = 2000
-/** For each unit of a pattern's cost. */
+/** The comparison steps charged for compiling a pattern, per unit of `patternCost`. */
 const STEPS_TO_COMPILE = 5
 
-/** Patterns come from any client, so they are matched in linear time. Null for those that are too large, or that RE2 does not support. */
+/**
+ * Tests a name against an untrusted pattern, in linear time. Returns null if the pattern is too large, or RE2 does not
+ * support it.
+ */
 function matches(comparison: PartComparison, pattern: string, name: string): boolean | null {
   if (pattern.length > MAX_PATTERN) return null
   const cost = Math.max(pattern.length, patternCost(pattern))
@@ -130,7 +133,7 @@ function comparePatterns(comparison: PartComparison, reader: ObjectPart, writer:
   return mergeProblems(...found)
 }
 
-/** The schemas of the properties and other patterns to which a new pattern may apply, too. */
+/** Returns the schemas of the existing properties and patterns that a new pattern may overlap. */
 function describedWithin(
   comparison: PartComparison,
   { properties, patterns }: ObjectPart,

@@ -2,10 +2,10 @@ import { compare, type PartComparison } from './compare.ts'
 import { haveNoCommonText, propertySchemas } from './objects.ts'
 import { isCombination, type Limits, type ObjectPart, type Part, dereference } from './parts.ts'
 
-/** What distinguishes schemas is near their root, and they may be recursive. */
+/** The depth limit of the disjointness check. Schemas may be recursive, and usually differ near the root. */
 const MAX_DEPTH = 12
 
-/** Whether certainly no value matches both. Schemas that the registry does not have are not compared. */
+/** Whether it is certain that no value matches both schemas. External references are not compared. */
 export function areDisjoint(comparison: PartComparison, some: Part, other: Part, depth = 0): boolean {
   comparison.countLookups(1)
   const [a, b] = [dereference(some), dereference(other)]
@@ -29,7 +29,7 @@ export function areDisjoint(comparison: PartComparison, some: Part, other: Part,
   return arePlainDisjoint(comparison, a, b)
 }
 
-/** A property that either schema requires, and of which no value matches both. */
+/** Whether either object schema requires a property for which no value satisfies both. */
 function differInProperty(
   comparison: PartComparison,
   [a, b]: readonly [ObjectPart, ObjectPart],
@@ -72,7 +72,7 @@ function hasType({ kind }: Part): boolean {
   return kind === 'numbers' || Object.values(KINDS).includes(kind)
 }
 
-/** Whether a lower limit of one is above an upper limit of the other. */
+/** Whether two ranges are disjoint: a lower limit of one is above an upper limit of the other. */
 function areApart(a: Limits, b: Limits): boolean {
   const isAbove = (lower: Limits, upper: Limits): boolean =>
     Object.entries(lower).some(([min, from]) =>

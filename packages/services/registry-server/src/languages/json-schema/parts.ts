@@ -21,7 +21,7 @@ interface Anything {
   readonly kind: 'anything'
 }
 
-/** `false`: no value matches. */
+/** The schema `false`, which no value matches. */
 interface Nothing {
   readonly kind: 'nothing'
 }
@@ -38,7 +38,10 @@ export interface StringPart {
 export interface NumberPart {
   readonly kind: 'numbers'
   readonly whole: boolean
-  /** Whether it overlaps with integers in a `oneOf`. For Confluent's registry `number` and `integer` are two types there. */
+  /**
+   * Whether the type overlaps with `integer` in a `oneOf`. Confluent's registry treats `number` and `integer` as
+   * disjoint there.
+   */
   readonly hasIntegers: boolean
   readonly limits: Limits
   readonly multipleOf: number | null
@@ -53,16 +56,18 @@ export interface ObjectPart {
   readonly limits: Limits
   readonly properties: ReadonlyMap<string, Part>
   readonly required: ReadonlySet<string>
-  /** The required properties that a writer may leave out: for Confluent's registry those with a default. */
+  /**
+   * The required properties that a writer may omit. For Confluent's registry, these are the properties with a default.
+   */
   readonly defaulted: ReadonlySet<string>
-  /** Whether a required property that neither schema describes is compared. Confluent's registry ignores it. */
+  /** Whether to compare required properties that neither schema describes. Confluent's registry ignores them. */
   readonly requiresUndescribed: boolean
   readonly patterns: ReadonlyMap<string, Part>
-  /** What all other properties must be. */
+  /** The schema of additional properties. */
   readonly others: Part
-  /** By the name of a property: the other properties that an object with it must have. */
+  /** Maps a property to the other properties that are required if it is present. */
   readonly needs: ReadonlyMap<string, ReadonlySet<string>>
-  /** By the name of a property: the schema that an object with it must also match. */
+  /** Maps a property to a schema that the object must match if the property is present. */
   readonly dependents: ReadonlyMap<string, Part>
 }
 
@@ -70,18 +75,18 @@ export interface ArrayPart {
   readonly kind: 'arrays'
   readonly limits: Limits
   readonly unique: boolean
-  /** What the first elements must be, one after the other. */
+  /** The schemas of the leading elements, by position. */
   readonly first: readonly Part[]
-  /** What all other elements must be. */
+  /** The schema of the remaining elements. */
   readonly others: Part
-  /** The keyword of `others`, for paths. */
+  /** The keyword that declared `others`, for paths in error messages. */
   readonly keyword: 'items' | 'additionalItems'
 }
 
 export interface Enumeration {
   readonly kind: 'enumeration'
   readonly keyword: 'enum' | 'const'
-  /** As JSON with sorted members. */
+  /** The allowed values, each as JSON with sorted members. */
   readonly values: ReadonlySet<string>
 }
 
@@ -95,7 +100,10 @@ export interface Combination {
   readonly parts: readonly Part[]
 }
 
-/** A keyword such as `if` or `format`, which is only known to be equivalent if its text and its schemas are the same. */
+/**
+ * An opaque constraint such as `if` or `format`. Two count as equivalent only if their text and subschemas are the
+ * same.
+ */
 export interface Condition {
   readonly kind: 'condition'
   readonly keyword: string
@@ -114,7 +122,7 @@ interface ExternalRef {
   readonly kind: 'elsewhere'
 }
 
-/** For messages. */
+/** A readable name for each kind of part, for error messages. */
 export const NAMES: Readonly<Record<Part['kind'], string>> = {
   anything: 'any value',
   nothing: 'no value at all',

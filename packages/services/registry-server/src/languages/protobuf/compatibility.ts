@@ -12,7 +12,7 @@ import type { Incompatibility } from '../parsed-schema.ts'
 
 type Messages = Comparison<Declared>
 
-/** Scalar types whose bytes mean the same. Values of enums are written as `int32`. */
+/** Groups of scalar types with compatible wire encodings. Enum values are encoded as `int32`. */
 const WIRE_COMPATIBLE = [
   ['int32', 'uint32', 'int64', 'uint64', 'bool'],
   ['sint32', 'sint64'],
@@ -22,8 +22,9 @@ const WIRE_COMPATIBLE = [
 ]
 
 /**
- * Why messages of `writer` can't be read with `reader`, by the rules of Confluent's registry. Fields are known by their numbers, so that they may be renamed,
- * added and removed. Messages must not be removed, because records name the message that they contain.
+ * Returns the reasons why `reader` cannot read messages of `writer`, by the rules of Confluent's registry. Fields are
+ * matched by number, so they may be renamed, added and removed. Messages must not be removed, because each record
+ * identifies its message.
  */
 export function protobufProblems(reader: ProtoSchema, writer: ProtoSchema): Problems {
   const messages: Messages = new Comparison((reader, writer, path) => compareMessages(messages, reader, writer, path))
@@ -82,7 +83,9 @@ function compareMessages(messages: Messages, reader: Declared, writer: Declared,
   return mergeProblems(...found, compareOneofs(reader.type, writer.type, path))
 }
 
-/** At most one field of a oneof can be set. The last one that was written wins, and the others are lost. */
+/**
+ * Checks for fields that were moved into a oneof. If the writer sets several of them, the reader keeps only the last.
+ */
 function compareOneofs(reader: Message, writer: Message, path: string): Problems {
   const found: Incompatibility[] = []
   const oneofOf = new Map(writer.oneofs.flatMap(({ name, fields }) => fields.map(({ number }) => [number, name])))
@@ -99,13 +102,13 @@ function compareOneofs(reader: Message, writer: Message, path: string): Problems
   return mergeProblems(found, removedFromOneofs(reader, writer, path))
 }
 
-/** If the writer sets a field of a oneof that the reader lacks, the oneof is unset for the reader. */
+/** Finds fields removed from a oneof. If the writer sets such a field, the reader sees the oneof as unset. */
 function removedFromOneofs(reader: Message, writer: Message, path: string): Problems {
   const same = new Map(reader.oneofs.map(({ name, fields }) => [name, fieldNumbers(fields)]))
   const inOneofs = fieldNumbers(reader.oneofs.flatMap(({ fields }) => fields))
   const all = fieldNumbers(allFields(reader))
   return writer.oneofs.flatMap(({ name, fields }) => {
-    // Without any of its fields in a oneof it was removed as a whole, which the reading application knows.
+    // Removing a whole oneof is compatible, because the reading application no longer expects it.
     const isThere = same.has(name) || fields.some(({ number }) => inOneofs.has(number))
     const known = same.get(name) ?? all
     const missing = isThere ? fields.filter(({ number }) => !known.has(number)) : []
@@ -120,7 +123,7 @@ function fieldNumbers(fields: readonly Field[]): ReadonlySet<number> {
   return new Set(fields.map(({ number }) => number))
 }
 
-/** A field with the message that has it, where its type's name is looked up. */
+/** A field and its enclosing message, which is the scope for resolving the field's type name. */
 type ScopedField = readonly [message: Declared, field: Field]
 
 function compareFields(messages: Messages, reader: ScopedField, writer: ScopedField, path: string): Problems {
@@ -148,7 +151,7 @@ function compareFields(messages: Messages, reader: ScopedField, writer: ScopedFi
 interface Shape {
   readonly kind: 'scalar' | 'message' | 'group' | 'map' | 'unknown'
   readonly text: string
-  /** The type, or those of the key and the value of a map. */
+  /** The field's type, or the key and value types of a map. */
   readonly types: readonly (string | Declared)[]
 }
 
@@ -183,7 +186,7 @@ function compareTypes(
     problem('FIELD_NAMED_TYPE_CHANGED', path, `the field ${field} ${what}`)
   if (typeof reader === 'string' || typeof writer === 'string')
     return [changed('has another type for the reader than for the writer')]
-  // The packages of other files may differ.
+  // Compare names without their packages, which may differ for imported files.
   if (reader.name !== writer.name)
     return [changed(`is a ${reader.name} for the reader and a ${writer.name} for the writer`)]
   if (!reader.isImported && !writer.isImported) return NONE

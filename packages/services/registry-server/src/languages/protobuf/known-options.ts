@@ -2,7 +2,7 @@ import { camelCase, compiledMeta, META_NAMES, type Option, type OptionValue } fr
 import protobufjs, { type Field, type Type } from 'protobufjs'
 import descriptor from 'protobufjs/ext/descriptor.js'
 
-// Compiled files are read and written with Confluent's options.
+// Declare Confluent's custom options, so that compiled descriptors can be read and written with them.
 const meta = new protobufjs.Type('ConfluentMeta')
   .add(new protobufjs.Field('doc', 1, 'string'))
   .add(new protobufjs.MapField('params', 2, 'string', 'string'))
@@ -13,7 +13,10 @@ for (const [kind, name] of Object.entries(META_NAMES))
 
 type Kind = `${'File' | 'Message' | 'Field' | 'Oneof' | 'Enum' | 'EnumValue' | 'Service' | 'Method'}Options`
 
-/** Google's own options, as far as their values fit, and Confluent's. Other custom ones have a name in brackets, and need their declaration to be compiled. */
+/**
+ * Compiles the standard options with valid values, and Confluent's options. Other custom options are dropped, because
+ * compiling them needs their declarations.
+ */
 export function knownOptions(kind: Kind, options: readonly Option[]): { readonly options?: object } {
   const known: Record<string, unknown> = { ...compiledMeta(options) }
   for (const { name, value } of options) if (!name.includes('(')) set(known, descriptor[kind], name.split('.'), value)

@@ -16,8 +16,8 @@ import {
 import { formatDefault } from './to-descriptor.ts'
 
 /**
- * The file without what has no meaning: comments, the order of fields, options and imports, and short names of types. Messages keep their order, because
- * records refer to them by their position.
+ * Normalizes a file: drops comments, sorts fields, options and imports, and fully qualifies type names. Messages keep
+ * their order, because records refer to them by index.
  */
 export function normalizeFile(schema: ProtoSchema): ProtoFile {
   const { file } = schema
@@ -44,7 +44,7 @@ export function normalizeFile(schema: ProtoSchema): ProtoFile {
   }
 }
 
-/** The file for clients that can't read extensions: without their declarations and the options that they add. */
+/** Removes extensions and the options that they add, for clients that cannot read them. */
 export function withoutExtensions(file: ProtoFile): ProtoFile {
   return without(file) as ProtoFile
 }
@@ -130,7 +130,7 @@ function messagesFirst(types: readonly (Message | Enum)[]): readonly (Message | 
   return types.toSorted((a, b) => Number(a.kind === 'enum') - Number(b.kind === 'enum'))
 }
 
-/** Each number and name in a statement of its own. */
+/** Splits statements into one per range or name, and sorts them. */
 function sortedRanges(statements: readonly string[]): readonly string[] {
   const ranges = statements.flatMap((statement) => statement.split(', '))
   return ranges.toSorted((a, b) => Number.parseInt(a) - Number.parseInt(b) || (a < b ? -1 : 1))

@@ -27,7 +27,10 @@ import descriptor, {
 } from 'protobufjs/ext/descriptor.js'
 import { knownOptions } from './known-options.ts'
 
-/** The file as `protoc` compiles it, without source positions, and without custom options but Confluent's: what clients that can't parse .proto files ask for. */
+/**
+ * Compiles the file as `protoc` does, for clients that cannot parse .proto text. Omits source positions, and all custom
+ * options except Confluent's.
+ */
 export function serializeDescriptor(schema: ProtoSchema): string {
   const bytes = descriptor.FileDescriptorProto.encode(
     descriptor.FileDescriptorProto.fromObject(new Compiler(schema).file()),
@@ -72,7 +75,7 @@ class Compiler {
     const scope = join(around, message.name)
     const fields = this.fieldsWithOneofs(message)
     const nestedType = fields.flatMap(({ field }) => this.declaredBy(field, scope))
-    // Records name a message by its index, so it must be where the producer's file has it.
+    // Records identify a message by index, so restore the position that it has in the producer's file.
     for (const one of messages(message))
       nestedType.splice(notedIndex(one) ?? nestedType.length, 0, this.message(one, scope))
     return {
@@ -95,8 +98,8 @@ class Compiler {
   }
 
   /**
-   * The fields with their oneofs, in the order of the text that the registry returns. Each optional field of proto3 has a oneof of its own, so that readers
-   * can tell whether it was set.
+   * Pairs each field with its oneof, in the order of the canonical text. A proto3 optional field gets a synthetic
+   * oneof, so that readers can tell whether it was set.
    */
   private fieldsWithOneofs({ fields, oneofs }: Message): readonly FieldWithOneof[] {
     let next = oneofs.length
@@ -134,12 +137,12 @@ class Compiler {
     if (isScalar(type)) return { type: `TYPE_${type.toUpperCase()}` }
     if (group !== null) return { type: 'TYPE_GROUP', typeName: `.${join(scope, type)}` }
     const found = this.schema.resolve(type, scope)
-    // It cannot be determined whether an unknown type is a message or an enum.
+    // Omit `type` for an unresolved name, which could be either a message or an enum.
     if (found === null) return { typeName: type }
     return { type: found.type.kind === 'enum' ? 'TYPE_ENUM' : 'TYPE_MESSAGE', typeName: `.${found.fullName}` }
   }
 
-  /** The message of a group; that of a map, which is a list of messages with a key and a value. */
+  /** Returns the nested message that a field declares implicitly: a group's message, or a map's key-value entry. */
   private declaredBy(field: Field, scope: string): readonly IDescriptorProto[] {
     if (field.group !== null) return [this.message(field.group, scope)]
     const types = mapTypes(field.type)
@@ -184,7 +187,7 @@ class Compiler {
   }
 }
 
-/** A default as compiled files have it: numbers in decimal, and bytes with the escapes of C. */
+/** Formats a default value for a descriptor: numbers in decimal, and bytes with C escapes. */
 export function formatDefault(type: string, value: string): string {
   if (type === 'bytes') return escapeText(value, /[^ -~]|["'\\]/g)
   if (type === 'float' || type === 'double') {
@@ -223,7 +226,7 @@ interface Range {
   readonly end: number
 }
 
-/** In compiled files, the end of a range of field numbers is the first number after it. */
+/** Descriptors store ranges of field numbers with an exclusive end. */
 function exclusive({ start, end }: Range): Range {
   return { start, end: end + 1 }
 }

@@ -17,7 +17,7 @@ import {
 /** The maximum total indentation of a file: twice the size of the largest record. */
 const MAX_INDENTATION = 2 << 20
 
-/** The text of a file in the form in which Confluent's registry stores it: a fixed order of declarations, two spaces for each level. */
+/** Formats a file as Confluent's registry stores it: declarations in a fixed order, indented by two spaces. */
 export function writeProto(file: ProtoFile): string {
   if (estimateIndentation(file, -1) > MAX_INDENTATION)
     throw new InvalidSchema(
@@ -38,7 +38,10 @@ export function writeProto(file: ProtoFile): string {
   )
 }
 
-/** The text that earlier releases wrote: without notes of indexes, with letters for bytes, and indented after Unicode line separators. */
+/**
+ * Formats a file as earlier releases did. They omitted message index annotations, wrote bytes as characters, and
+ * indented after Unicode line separators.
+ */
 export function writeLegacyProto(file: ProtoFile): string {
   const plain = JSON.stringify(file, (key, value: unknown) => (key === 'bytes' ? undefined : value))
   return withoutIndexes(writeProto(JSON.parse(plain) as ProtoFile)).replaceAll(
@@ -47,7 +50,7 @@ export function writeLegacyProto(file: ProtoFile): string {
   )
 }
 
-/** About how many spaces the lines of this part get. Each member of a list has a line, one level deeper. */
+/** Estimates the total spaces of indentation in a part. Each list item counts as one line, one level deeper. */
 function estimateIndentation(part: unknown, level: number): number {
   if (typeof part !== 'object' || part === null) return 0
   if (Array.isArray(part))
@@ -57,17 +60,23 @@ function estimateIndentation(part: unknown, level: number): number {
   return Object.values(part).reduce((sum: number, one: unknown) => sum + estimateIndentation(one, level), own)
 }
 
-/** After an empty line. */
+/** Formats declarations with a blank line before them. */
 function section<T>(parts: readonly T[], text: (part: T) => string): string {
   return parts.length === 0 ? '' : `\n${parts.map(text).join('')}`
 }
 
-/** The same inside of a block, where the line of the bracket ends instead of an empty line before the first section. */
+/**
+ * Like `section`, but indented inside a block. For the first section, the leading newline ends the line of the opening
+ * brace.
+ */
 function members<T>(parts: readonly T[], text: (part: T) => string): string {
   return parts.length === 0 ? '' : `\n${indent(parts.map(text).join(''))}`
 }
 
-/** Also indents the empty lines, as Confluent's registry does. Unicode line separators may occur within quotes, and are ignored. */
+/**
+ * Indents every line, including empty lines, as Confluent's registry does. Unicode line separators may occur in
+ * strings, and do not start a line.
+ */
 function indent(text: string): string {
   return text.replaceAll(/(?<![^\n\r])(?=[^])/g, '  ')
 }

@@ -8,7 +8,7 @@ import { MoveJob } from './move-job.ts'
 import { parseThrottle } from './plan-pane.ts'
 import { forgetPlans, type Purpose, takePlan, tooOld } from './plans.ts'
 
-/** If the cluster rejects a reassignment, it does so within this time. */
+/** How long to wait for the cluster to reject a reassignment before reporting it as started. */
 const REFUSAL_MS = 1_500
 
 const jobs = new WeakMap<ConsoleCluster, MoveJob>()
@@ -80,7 +80,6 @@ const cancelOthers: Change = {
   },
 }
 
-/** What users can change about brokers. */
 export const BROKER_CHANGES: readonly Change[] = [balance, drain, open, stopMoves, cancelOthers]
 
 async function begin(request: ChangeRequest, purpose: Purpose): Promise<ChangeResult> {
@@ -112,7 +111,10 @@ function refuseSecond(cluster: ConsoleCluster): void {
     throw new PageError(409, 'A reassignment is already in progress.', 'Wait until it completes, or stop it.')
 }
 
-/** Stopping another user's job requires permission to set the replication throttle. The cluster only validates this change. */
+/**
+ * Rejects unless the visitor may stop another user's job. That requires permission to set the replication throttle,
+ * which is tested with a validate-only change.
+ */
 async function refuseOthers({ client: { admin } }: Visitor): Promise<void> {
   const [broker] = (await admin.describeCluster()).brokers
   const changes = { 'follower.replication.throttled.rate': '1000000' }

@@ -8,7 +8,7 @@ export interface JobOptions {
   readonly made: ProposedPlan
   /** The throttle, in bytes per second per broker; null if unlimited. */
   readonly bytesPerSecond: number | null
-  /** Who has started it; null if users do not log in. */
+  /** The user who started the job, or null if login is disabled. */
   readonly by: string | null
 }
 
@@ -16,14 +16,14 @@ export interface JobOptions {
 export class MoveJob extends MoveProgress {
   readonly purpose: Purpose
   readonly by: string | null
-  /** Whether a drained broker can be stopped. */
+  /** A sentence that says whether the drained broker can be stopped. */
   afterwards: string
   readonly startedMs = Date.now()
-  /** Null while it runs. */
+  /** When the job ended, or null while it is running. */
   endedMs: number | null = null
-  /** Why it stopped early; null if it did not. */
+  /** The reason why the job stopped early, if it did. */
   problem: string | null = null
-  /** What keeps the moves waiting. */
+  /** The reasons why reassignments are stalled. */
   readonly warnings: string[] = []
   readonly ended: Promise<void>
   private readonly stopping = new AbortController()
@@ -53,7 +53,7 @@ export class MoveJob extends MoveProgress {
     await withMover({ client, bytesPerSecond, progress: this, stop, warn }, async (mover) => {
       if (purpose.kind === 'balance') return mover.balance(plan.moves)
       await emptyBroker(client, { id: purpose.broker, mover, stop, approved: plan })
-      // A controller may have failed since the plan was made.
+      // Recompute the advice, because a controller may have failed since the plan was made.
       this.afterwards = await afterwardsText(client.admin, purpose.broker)
     })
   }

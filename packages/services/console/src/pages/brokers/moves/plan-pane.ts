@@ -62,7 +62,7 @@ function isCopied({ replicas, to }: PlannedMove): boolean {
   return to.some((id) => !replicas.includes(id))
 }
 
-/** What the broker that sends or receives most has to copy. */
+/** Returns the largest number of bytes that any one broker must send or receive. */
 function busiestBytes(moves: readonly PlannedMove[]): number {
   const sent = new Map<number, number>()
   const received = new Map<number, number>()

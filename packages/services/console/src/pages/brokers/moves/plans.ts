@@ -16,10 +16,9 @@ import type { Client } from '@millrace/client'
 import type { Visitor } from '../../../visitors/visitor.ts'
 import { PageError } from '../../page.ts'
 
-/** What the moves are for. */
 export type Purpose = { readonly kind: 'balance' } | { readonly kind: 'drain'; readonly broker: number }
 
-/** A plan as a user sees it. Exactly this one is carried out. */
+/** A plan that was shown to a user. On confirmation, exactly this plan is executed. */
 export interface ProposedPlan {
   readonly id: string
   readonly purpose: Purpose
@@ -42,17 +41,23 @@ interface Entry {
   planning: Planning
 }
 
-/** A console may run inside a broker, which needs the event loop between the slices. */
+/** Planning yields after this long, because the console may share its event loop with a broker. */
 const SLICE_MS = 10
 const LONGEST_MS = 300_000
 const VALID_MS = 600_000
-/** A result with nothing to start is cached only this long, and for `REST` times as long as it took. */
+/**
+ * The cache time for a result that has nothing to execute. Slow results are kept longer, for `REST` times their
+ * computation time.
+ */
 const ANSWER_MS = 5_000
 const REST = 10
-/** A plan of a small cluster is ready with the page. */
+/** How long a request waits for a plan, so that small clusters show it without polling. */
 const MAX_WAIT_MS = 500
 
-/** Keyed by user and purpose, because a plan contains what its user may see. */
+/**
+ * The cached plans, keyed by user and purpose. Users do not share plans, because a plan depends on what its user may
+ * see.
+ */
 const plans = new WeakMap<Visitor, Map<string, Entry>>()
 
 /** The plan for a purpose. A slow one is computed in the background while the page polls. */
@@ -67,7 +72,7 @@ export async function planFor(visitor: Visitor, purpose: Purpose): Promise<Plann
   return entry.planning
 }
 
-/** The plan that a form names. The next page view computes a new one. */
+/** Removes the plan that a form refers to from the cache, and returns it. */
 export function takePlan(visitor: Visitor, purpose: Purpose, id: string | undefined): ProposedPlan {
   const own = plans.get(visitor)
   const planning = own?.get(cacheKey(purpose))?.planning
@@ -80,7 +85,7 @@ export function tooOld(): PageError {
   return new PageError(409, 'This plan has expired.', 'Nothing was moved. Go back: the page shows a new plan.')
 }
 
-/** After moves all plans are out of date. */
+/** Discards a user's cached plans, which any reassignment makes stale. */
 export function forgetPlans(visitor: Visitor): void {
   plans.delete(visitor)
 }

@@ -13,7 +13,7 @@ import {
   PageError,
 } from '../../page.ts'
 
-/** What is typed for a new topic. Empty fields mean the defaults of the brokers. */
+/** The fields of the form for a new topic. An empty field means the broker default. */
 interface TopicForm {
   readonly name: string
   readonly partitions: string
@@ -28,11 +28,11 @@ const POLICIES = {
   'compact,delete': 'compact and delete',
 } as const
 
-/** Kafka's protocol allows no more. */
+/** The largest partition count that the Kafka protocol can express. */
 export const MAX_PARTITIONS = 2 ** 31 - 1
 const MAX_REPLICAS = 2 ** 15 - 1
 
-/** Asks for a new topic, and shows the command that creates the same. */
+/** The form for creating a topic, with the equivalent CLI command. */
 export const newTopicPage: Page = { path: '/topics/new', menuItem: 'topics', show: view }
 
 async function view(request: PageRequest): Promise<PageView> {

@@ -4,12 +4,12 @@ import { buildUrl } from '../../page.ts'
 import { messagesPath } from '../topic-frame.ts'
 import type { MessagesUrl } from './messages-url.ts'
 
-/** With more partitions a number is typed. */
+/** With more partitions than this, the form has a number field instead of a dropdown. */
 const MAX_CHOICES = 200
 
 const STARTS = { newest: 'Newest', live: 'Live', oldest: 'Oldest' } as const
 
-/** Chooses which records are shown: from where, of which partition, and which condition they meet. */
+/** Renders the form that selects records by start position, partition and filter. */
 export function browseForm(topic: TopicState, address: MessagesUrl): Markup {
   const { start, filter, decoders, with: link } = address
   const time = typeof start === 'object' ? formatTimeInput(start.timeMs) : ''

@@ -31,12 +31,15 @@ function json({ partition, offset, timestamp, key, value, headers, decoded }: De
   })
 }
 
-/** What is no text or could not be decoded is copied as its bytes, which cannot be taken for text or for null. */
+/**
+ * Returns a key or value for copying. Binary or undecodable data is copied as bytes, so that it cannot be mistaken for
+ * text or null.
+ */
 function copied(part: DecodedPart | null, bytes: Uint8Array | null): unknown {
   return part === null || part.error !== null || part.decoder === 'hex' ? bytes : shownValue(part)
 }
 
-/** Where the commands reach the cluster. Users who may not see the brokers fill it in. */
+/** Returns the bootstrap address for the commands, or a placeholder if the user may not see the brokers. */
 export function bootstrapServers({ brokers }: ClusterSnapshot): string {
   const broker = brokers.find(({ isRunning }) => isRunning)
   if (broker === undefined) return 'HOST:9092'

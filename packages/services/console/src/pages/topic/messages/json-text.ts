@@ -5,35 +5,38 @@ import { hasFields, valueText } from '@millrace/registry/internal'
 
 /** How much of a value is written out. */
 export interface JsonLimits {
-  /** A longer list or object below the first level is only counted. */
+  /** A nested array or object longer than this is collapsed to a count of its elements. */
   readonly partCharacters: number
   readonly stringCharacters: number
-  /** Of all, with the indentation, which can be many times as much as a deep value itself. */
+  /** The limit for the whole output, including indentation, which can far exceed the size of a deeply nested value. */
   readonly characters: number
-  /** The fields of the first level that a user has searched for. */
+  /** The top-level fields to highlight, because the user searched for them. */
   readonly marked?: ReadonlySet<string>
 }
 
 export const CUT: JsonLimits = { partCharacters: 600, stringCharacters: 600, characters: 100_000 }
-/** For a value that a user wants to see as a whole. */
+/** The limits that apply when the user expands a value in full. */
 export const WHOLE: JsonLimits = { partCharacters: Infinity, stringCharacters: Infinity, characters: 4_000_000 }
 
-/** What fits into so many characters stays on one line. */
+/** A value that fits in this many characters stays on one line. */
 const LINE_CHARACTERS = 56
 const INDENT = '  '
 
-/** A larger value is truncated; a command prints all of it. */
+/** Larger values are truncated, and can be read in full only with the CLI. */
 export const MAX_CHARACTERS = 1_000_000
 /** Bounds the recursion depth. */
 const MAX_LEVELS = 200
 
-/** The parsed value of a part, or its text if it has more levels or characters than a page can show. Undefined if it has no text. */
+/**
+ * Returns a decoded key or value for display: parsed, or as raw text if it is too long or too deeply nested. Returns
+ * undefined if it has no text.
+ */
 export function shownValue(part: DecodedPart, max = MAX_CHARACTERS): unknown {
   const { text } = part
   return text === null || (text.length <= max && estimateDepth(text) <= MAX_LEVELS) ? displayValue(part) : text
 }
 
-/** At least the number of levels: brackets in texts count, too. */
+/** Returns an upper bound on the nesting depth, since brackets inside strings are counted too. */
 function estimateDepth(text: string): number {
   let [level, max] = [0, 0]
   for (const [sign] of text.matchAll(/[[\]{}]/g)) {
@@ -43,7 +46,10 @@ function estimateDepth(text: string): number {
   return max
 }
 
-/** Pretty-printed JSON: short parts on one line, long parts only counted. `isCut` indicates whether something was omitted. */
+/**
+ * Pretty-prints JSON, with short values on one line and long ones collapsed to a count. `isCut` says whether anything
+ * was omitted.
+ */
 export function jsonMarkup(
   value: unknown,
   limits: JsonLimits,
@@ -53,7 +59,7 @@ export function jsonMarkup(
   return { markup: writer.taken(0), isCut: writer.isCut }
 }
 
-/** Writes in one go: a part that contained those below it would be put together again at each level. */
+/** Writes JSON into one flat list. Building nested markup would copy the inner text again at each level. */
 class JsonWriter {
   isCut = false
   private readonly limits: JsonLimits
@@ -68,7 +74,7 @@ class JsonWriter {
 
   write(value: unknown, indent: string): void {
     if (!Array.isArray(value) && !hasFields(value)) return this.scalar(value)
-    // A list can be long, so that it gets no names.
+    // Avoid `Object.keys` for arrays, which can be very long.
     const isList = Array.isArray(value)
     const names = isList ? null : Object.keys(value)
     const parts: readonly unknown[] = isList ? value : Object.values(value)
@@ -89,7 +95,7 @@ class JsonWriter {
     this.put(`${indent}${close}`)
   }
 
-  /** What was written from this part on. */
+  /** Removes and returns the output written since index `from`. */
   taken(from: number): readonly MarkupPart[] {
     this.parts.push(this.text)
     this.text = ''
@@ -138,7 +144,10 @@ class JsonWriter {
   }
 }
 
-/** What is left of a line after a value in its shortest form; negative if it does not fit. Of a large value only the beginning is looked at. */
+/**
+ * Returns the space left on a line after a value's compact form, or a negative number if it does not fit. It stops
+ * early for large values.
+ */
 function remainingAfter(value: unknown, remaining: number): number {
   if (typeof value === 'string') return remaining - value.length - 2
   if (!Array.isArray(value) && !hasFields(value)) return remaining - 1

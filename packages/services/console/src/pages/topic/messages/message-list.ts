@@ -18,14 +18,14 @@ export interface Wanted {
 export interface MessageList {
   readonly records: readonly ConsumedRecord[]
   readonly hasMore: boolean
-  /** Whether it has fewer records than were asked for, because they are large. */
+  /** Whether the list reached its size limit before it had the requested number of records. */
   readonly isFull: boolean
   /** Partitions that cannot be read now. */
   readonly withoutLeader: readonly number[]
   readonly notes: readonly ResultNote[]
 }
 
-/** Reads what a list shows: the newest record first, or from the oldest one or a time on in the order of time. */
+/** Reads the records of a list: newest first, or in time order when starting from the oldest record or a timestamp. */
 export async function readMessages({ client }: Pick<Visitor, 'client'>, wanted: Wanted): Promise<MessageList> {
   const { topic, start, untilMs, partition, count, signal } = wanted
   const partitions = partitionsOf(topic, partition)
@@ -49,7 +49,10 @@ export async function readMessages({ client }: Pick<Visitor, 'client'>, wanted: 
   return { records: page.records, hasMore: page.hasNewer, ...factsOf(page) }
 }
 
-/** Undefined means all. One partition without a leader must not hide the others. */
+/**
+ * Returns the partitions to read, or undefined for all. Leaderless partitions are excluded, so that they do not block
+ * the rest.
+ */
 function partitionsOf({ partitions }: TopicState, only: number | null): readonly number[] | undefined {
   if (only !== null) return [only]
   const led = partitions.filter(({ leader }) => leader !== null)
@@ -63,7 +66,7 @@ interface Request {
   readonly signal: AbortSignal
 }
 
-/** The first offset of each partition from a time on. */
+/** Returns each partition's first offset at or after a timestamp. */
 async function offsetsAt(
   client: Client,
   { topic, partitions }: Request,
@@ -76,7 +79,7 @@ async function offsetsAt(
 /** Entries that are not requested for this long are evicted. */
 const KEPT_MS = 10_000
 
-/** Lists that are shown live. Only the records that have come since the last time are read. */
+/** Caches live lists, so that each refresh reads only the new records. */
 class LiveLists {
   private readonly lists = new WeakMap<
     Client,
@@ -98,7 +101,7 @@ class LiveLists {
 
 const live = new LiveLists()
 
-/** Whether a record of the page is before the start of its partition now. */
+/** Whether any record on the page has since been deleted from its partition. */
 async function hasDeleted({ admin }: Client, topic: string, { records }: RecordPage): Promise<boolean> {
   const topicPartitions = [...new Set(records.map(({ partition }) => partition))].map((partition) => ({
     topic,
@@ -109,7 +112,10 @@ async function hasDeleted({ admin }: Client, topic: string, { records }: RecordP
   return records.some(({ partition, offset }) => offset < (starts.get(partition) ?? 0))
 }
 
-/** Null if so much is new that nothing of the old page stays, or if it has records that were deleted. */
+/**
+ * Updates a page with newer records. Returns null if it must be reread, because all of its records would be displaced
+ * or some were deleted.
+ */
 async function newerThan(client: Client, old: RecordPage, request: Request): Promise<RecordPage | null> {
   const at = { after: old.after, topicId: old.topicId }
   const page = await readPage(client, { ...request, at })

@@ -19,7 +19,7 @@ import { userRegistry } from '../../schemas/user-schemas.ts'
 
 const LIVE_MS = 250
 const SEARCHING_MS = 500
-/** Below the results of a search. */
+/** The number of ordinary rows shown below search results. */
 const FEW_ROWS = 15
 
 /** The records of a topic, and one of them beside the list. */
@@ -33,7 +33,7 @@ async function view(request: PageRequest): Promise<PageView> {
     key: address.decoders.key ?? undefined,
     value: address.decoders.value ?? undefined,
   }
-  // A search must not pass over records whose schema is denied.
+  // Searches use a strict decoder, so that they fail instead of silently skipping records whose schema is denied.
   const strict = new RecordDecoder(options)
   const decoder = new RecordDecoder({ ...options, onForbidden: 'report' })
   const [search, list, pane] = await Promise.all([

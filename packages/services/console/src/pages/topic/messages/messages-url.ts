@@ -11,21 +11,21 @@ export interface MessagesUrl {
   readonly start: Start
   /** Freezes a list of the newest records, so that new ones do not shift it while it is being read. */
   readonly untilMs: number | null
-  /** Null for all partitions. */
+  /** The selected partition, or null for all. */
   readonly partition: number | null
   /** A condition or a text to search for; empty if nothing is searched. */
   readonly filter: string
-  /** A search pauses after so many records. */
+  /** The number of matches after which the search pauses. */
   readonly found: number
-  /** Whether the search pauses. */
+  /** Whether the user has paused the search. */
   readonly isStopped: boolean
   readonly open: { readonly partition: number; readonly offset: number } | null
   /** How keys and values are decoded; null means auto-detect. */
   readonly decoders: { readonly key: DecoderName | null; readonly value: DecoderName | null }
   readonly rows: number
-  /** What could not be understood, as sentences. */
+  /** Error messages for invalid parameters. */
   readonly problems: readonly string[]
-  /** The same URL with changes. Null leaves a parameter out. */
+  /** Returns this URL with some parameters changed. Null removes a parameter. */
   readonly with: (changes: Readonly<Partial<Record<Parameter, string | number | null>>>) => string
 }
 
@@ -47,7 +47,7 @@ type Parameter = (typeof PARAMETERS)[number]
 
 export const ROWS = 50
 export const MAX_ROWS = 500
-/** A search pauses after so many found records, until a user wants more. */
+/** A search pauses after this many matches, until the user asks for more. */
 export const MATCHES_PER_PAGE = 100
 
 export function readMessagesUrl({ params, query, nowMs }: PageRequest): MessagesUrl {
@@ -66,7 +66,7 @@ export function readMessagesUrl({ params, query, nowMs }: PageRequest): Messages
   const decoders = { key: decoderOf('key'), value: decoderOf('value') }
   const [, openPartition, offset] = /^(\d+):(\d+)$/.exec(open) ?? []
   if (open !== '' && offset === undefined) problems.push(`“${open}” is not a record position. Enter PARTITION:OFFSET.`)
-  // A link to share means the same time tomorrow.
+  // Use an absolute time in links, so that a shared link shows the same records later.
   const kept: Partial<Record<Parameter, string | undefined>> = {
     ...Object.fromEntries(PARAMETERS.map((name) => [name, query[name]])),
     ...(typeof start === 'object' && start !== null && { at: new Date(start.timeMs).toISOString() }),
@@ -91,6 +91,6 @@ function parseStart(at: string, nowMs: number): Start | null {
   if (at === '' || at === 'newest') return 'newest'
   if (at === 'live' || at === 'oldest') return at
   const timeMs = parseTimeInput(at, nowMs)
-  // To brokers a negative time means something else.
+  // Clamp to 0, because negative timestamps have special meanings in ListOffsets.
   return Number.isNaN(timeMs) ? null : { timeMs: Math.max(0, timeMs) }
 }

@@ -6,7 +6,7 @@ import { subjectFilter, userRegistry } from '../../schemas/user-schemas.ts'
 export interface OpenedRecord {
   readonly partition: number
   readonly offset: number
-  /** Null if there are no records from this offset on. */
+  /** The first record at or after the offset, or null if there is none. */
   readonly next: DecodedRecord | null
   readonly schemas: Readonly<Record<RecordPart, SchemaLink | null>>
 }
@@ -14,7 +14,7 @@ export interface OpenedRecord {
 /** Where the schema of a key or value is registered. */
 export interface SchemaLink {
   readonly name: string
-  /** Null if no subject has it any more. */
+  /** The URL of the subject's page, or null if the schema is no longer in any subject. */
   readonly address: string | null
 }
 
@@ -36,7 +36,7 @@ export async function openRecord(request: PageRequest, { partition, offset, deco
   return { partition, offset, next, schemas: { key, value } }
 }
 
-/** Records carry only the schema id. If several subjects have it, the topic's subject is preferred. */
+/** Finds the subject for a record's schema ID. If several subjects have that schema, the topic's own is preferred. */
 async function findSchemaLink(
   request: PageRequest,
   usual: string,
@@ -45,7 +45,7 @@ async function findSchemaLink(
   const id = part?.schemaId ?? null
   const schemas = userRegistry(request)
   if (schemas === null || id === null) return null
-  // The record can be shown without the name.
+  // Ignore errors, because the record can be shown without its subject.
   const all = await Promise.all([schemas.admin.versionsWithId(id, usual), subjectFilter(request)]).then(
     ([versions, sees]) => versions.filter(({ subject }) => sees(subject)),
     () => [],

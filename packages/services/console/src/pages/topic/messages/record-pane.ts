@@ -26,7 +26,7 @@ interface PaneOptions {
 
 const DAY_MS = 86_400_000
 
-/** A record beside the list: when and with what it was written, its value and headers, and how to get it elsewhere. */
+/** Renders a record in the side pane: its timestamp, schemas, value and headers, and commands that fetch it. */
 export function recordPane({ partition, offset, next, schemas }: OpenedRecord, options: PaneOptions): Markup {
   const { with: link } = options.address
   const isThere = next?.offset === offset
@@ -119,7 +119,7 @@ const MAX_TEXT = 4_000
 const MAX_HEADERS = 200
 const MAX_HEADER_TEXT = 1_000
 
-/** A key or value in text. */
+/** Renders a key or value as text. */
 function shownPart(
   part: DecodedPart,
   isWhole: boolean,

@@ -15,27 +15,27 @@ import type { MessagesUrl } from './messages-url.ts'
 import { beginning, compactJson, shownValue } from './json-text.ts'
 
 const DAY_MS = 86_400_000
-/** More does not fit into a row. */
+/** The most characters that fit in a row. */
 const MAX_CHARACTERS = 300
 const MAX_PART_CHARACTERS = 60
-/** Of longer values a row has the beginning as it is written, because a list is read again and again. */
+/** Longer values are previewed as raw text instead of being parsed, because lists refresh often. */
 const MAX_PARSED = 100_000
 
 interface RowsOptions {
   readonly address: MessagesUrl
   readonly nowMs: number
   readonly caption: MarkupPart
-  /** Whether new records cannot move the rows. */
+  /** Whether the list is static, so that new records cannot shift its rows. */
   readonly isStill?: boolean
 }
 
-/** Records as a table; each row opens its record beside the list. Where the day changes, it is written above the rows. */
+/** Renders records as a table, with a heading for each day. Each row opens its record in the side pane. */
 export function recordRows(
   records: readonly DecodedRecord[],
   { address, nowMs, caption, isStill = false }: RowsOptions,
 ): Markup {
   let day = Math.floor(nowMs / DAY_MS)
-  // The list must not move away from a user who goes through it.
+  // Opening a record freezes the list, so that new records do not shift it while the user browses.
   const newest = Math.max(...records.map(({ timestamp }) => timestamp))
   const isMoving = !isStill && (address.start === 'live' || (address.start === 'newest' && address.untilMs === null))
   const until = isoTime(newest)
@@ -75,7 +75,7 @@ function dayRow(ms: number): Markup {
 
 interface RowOptions extends Pick<MessagesUrl, 'open'> {
   readonly link: (open: string) => string
-  /** A record can be in two lists of a page. */
+  /** A prefix that keeps row IDs unique, since a record can appear in two lists on one page. */
   readonly list: string
 }
 
@@ -94,7 +94,7 @@ function recordRow(record: DecodedRecord, { open, link, list }: RowOptions): Mar
   </tr>`
 }
 
-/** What a key is called in a row. */
+/** Formats a record's key for a table row. */
 export function keyText(key: DecodedPart | null): Markup | string {
   if (key === null) return html`<span class="soft">none</span>`
   if (key.text === null) return html`<span class="warn">not decoded</span>`
@@ -127,12 +127,15 @@ function preview(value: unknown): MarkupPart {
   return shown.length === 0 ? '{}' : shown
 }
 
-/** Text has no quotation marks, unless it would be taken for null. */
+/** Formats a value for a preview. Strings are not quoted, except for the string "null". */
 function shortText(value: unknown, max: number): string {
   return beginning(typeof value === 'string' && value !== 'null' ? value : compactJson(value), max)
 }
 
-/** A record for programs. Keys and values are JSON, or text, as `decoder` says; a header that is not UTF-8 has the decoder `hex`. */
+/**
+ * Returns a record for the JSON response. Keys and values are JSON or text, as their `decoder` indicates. A header that
+ * is not UTF-8 uses the decoder `hex`.
+ */
 export function recordData({ partition, offset, timestamp, headers, decoded }: DecodedRecord): object {
   return {
     partition,

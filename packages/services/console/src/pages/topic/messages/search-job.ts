@@ -16,21 +16,21 @@ import type { MessagesUrl } from './messages-url.ts'
 const MAX_FOUND = 1_000
 /** The size of the matches is checked after this many records. */
 const FOUND_IN_A_RUN = 20
-/** A page with a running search refreshes automatically. A request that comes later than this is the user's. */
+/** The longest expected gap between automatic refreshes. A later request is assumed to come from the user. */
 const MAX_REFRESH_MS = 30_000
 
 /** A search through a topic, which runs while its page is being viewed. */
 export class SearchJob implements Job {
   readonly decoder: RecordDecoder
   problem: Pick<Failure, 'message' | 'fix'> | null = null
-  /** The search as it was typed, and when. */
+  /** Identifies the search as the user typed it. */
   readonly question: string
   readonly askedMs: number
   private readonly options: SearchOptions
   private search: TopicSearch
-  /** When it was shown as running; null if it has been shown otherwise since. */
+  /** When a page last showed the search as running, or null if it has since been shown in another state. */
   private shownRunningMs: number | null = null
-  /** Whether it has failed since it was last shown. It is not retried until the error has been shown. */
+  /** Whether the search has an error that has not been shown yet. It is not retried until then. */
   private hasFailed = false
   private running: AbortController | null = null
   private startedMs = 0
@@ -61,18 +61,21 @@ export class SearchJob implements Job {
     return this.running !== null
   }
 
-  /** Whether a page still waits for its end. */
+  /** Whether a page is still polling for the search to finish. */
   get isAwaited(): boolean {
     return this.shownRunningMs !== null && performance.now() - this.shownRunningMs < MAX_REFRESH_MS
   }
 
-  /** Called when a page shows its state. */
+  /** Called when a page displays the search. */
   shown(): void {
     this.hasFailed = false
     this.shownRunningMs = this.isRunning ? performance.now() : null
   }
 
-  /** A repeated search also reads what was written since. One that a page is polling does not, or it would never finish on a busy topic. */
+  /**
+   * Extends a repeated search to newly written records. This is skipped while a page is polling, or the search would
+   * never finish on a busy topic.
+   */
   async addNewRecords(): Promise<void> {
     if (this.isRunning || this.isAwaited || this.hasFailed || this.state.position === null) return
     this.problem = null
@@ -86,26 +89,26 @@ export class SearchJob implements Job {
     }
   }
 
-  /** Whether it has found as much as it may keep. */
+  /** Whether the matches have reached their count or size limit. */
   get isFull(): boolean {
     const { found } = this.state
     const bytes = found.reduce((sum, record) => sum + recordBytes(record), 0)
     return found.length >= MAX_FOUND || bytes >= BUDGETS.resultBytes
   }
 
-  /** Null until it can be estimated. */
+  /** The estimated time remaining, or null if there is no estimate yet. */
   get leftMs(): number | null {
     const { readRecords, totalRecords } = this.state
     const spent = this.searchedMs + (this.isRunning ? performance.now() - this.startedMs : 0)
     return readRecords === 0 ? null : (spent / readRecords) * (totalRecords - readRecords)
   }
 
-  /** Whether there is more to search for this number of records. */
+  /** Whether the search is paused and must continue in order to find `wanted` matches. */
   canResume(wanted: number): boolean {
     return !this.isRunning && !this.hasFailed && !this.state.isDone && !this.isEnough(wanted)
   }
 
-  /** Searches until so many records are found, from where it has stopped. */
+  /** Continues the search until it has `wanted` matches. */
   resume(wanted: number): void {
     if (!this.canResume(wanted)) return
     const running = new AbortController()
@@ -166,7 +169,10 @@ function searchKey({ params, query }: PageRequest): string {
   return JSON.stringify([params['topic'], ...['at', 'filter', 'partition', 'key', 'value'].map((name) => query[name])])
 }
 
-/** The moment from which "2 h ago" counts: while a page waits for a search, that of its first request. */
+/**
+ * Returns the reference time for relative times such as "2 h ago". While a page polls a search, it stays at the time of
+ * the first request.
+ */
 export function searchBegunMs(request: PageRequest): number {
   const question = searchKey(request)
   const awaited = searches.allOf(request.visitor).find(([, job]) => job.isAwaited && job.question === question)
@@ -177,7 +183,7 @@ function jobName({ topic, address: { filter, start, partition, decoders } }: Wan
   return JSON.stringify([topic.id, filter, start, partition, decoders])
 }
 
-/** Gives the search that a URL names the records that were written since it began. */
+/** Extends the search in the URL to the records written since it started. */
 export async function renewSearch({ visitor }: PageRequest, wanted: Wanted): Promise<void> {
   if (!wanted.address.isStopped) await searches.touch(visitor, jobName(wanted))?.addNewRecords()
 }
@@ -192,7 +198,7 @@ export function searchFor(request: PageRequest, decoder: RecordDecoder, wanted: 
   const job = known ?? new SearchJob(request, decoder, wanted)
   if (known === null) searches.add(visitor, name, job)
   if (isStopped) job.stop()
-  // What it has found can be seen all the same.
+  // Report the job limit as a note, so that the matches so far stay visible.
   else if (job.canResume(found) && !searches.canStart(visitor)) job.problem = FULL
   else job.resume(found)
   return job

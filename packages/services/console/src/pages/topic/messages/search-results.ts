@@ -5,7 +5,7 @@ import { MATCHES_PER_PAGE, type MessagesUrl } from './messages-url.ts'
 import { recordData, recordRows } from './record-rows.ts'
 import type { SearchJob } from './search-job.ts'
 
-/** How far a search is, and what it has found. */
+/** Renders a search's progress and matches. */
 export async function searchResults(
   job: SearchJob,
   address: MessagesUrl,
@@ -15,7 +15,7 @@ export async function searchResults(
   const { found, isDone, readRecords, totalRecords, readBytes, totalBytes, oldestMs, notes } = job.state
   const caption = [renderHeading(job), ' ', renderProgress(job, nowMs), ' ', renderControl(job, address)]
   job.shown()
-  // The search continues meanwhile, so its state is not read again.
+  // The search keeps running during this await, so use only the state that was read above.
   const records = await job.decoder.decodeAll(found)
   return {
     isRunning,
@@ -37,7 +37,7 @@ function renderHeading({ state: { found, isDone, readRecords, totalRecords, with
   const count = found.length === 0 ? 'nothing' : countText(found.length)
   if (isDone)
     return html`<b>Searched ${withoutLeader.length === 0 ? 'all' : 'the other partitions'}, ${count} found</b>`
-  // It is 100 % only at the end.
+  // Cap at 99 %, so that only a finished search shows 100 %.
   const percent = totalRecords === 0 ? 0 : Math.min(99, Math.floor((100 * readRecords) / totalRecords))
   return html`<b>Searched ${percent} %, ${count} found</b>`
 }

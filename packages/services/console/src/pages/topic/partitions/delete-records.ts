@@ -22,7 +22,7 @@ import {
 import { sameTopic } from '../same-topic.ts'
 import { deletionRefusal, usersText } from './deletion-limits.ts'
 
-/** More partitions are only summed up. */
+/** With more partitions than this, the preview shows only the total. */
 const MAX_ROWS = 20
 const LOST = 'This cannot be undone. Groups that have not read them skip them.'
 
@@ -31,7 +31,7 @@ interface Deletion extends RecordDeletion {
   readonly first: number
 }
 
-/** Asks up to which time records shall be deleted, and shows how many these are. */
+/** Renders the form that deletes records up to a time, with a preview of how many are affected. */
 export async function recordsPanel(topic: TopicState, request: PageRequest): Promise<Markup> {
   const { query, nowMs, visitor } = request
   const typed = query['before']?.trim() ?? ''
@@ -101,7 +101,7 @@ function renderQuestion({ name }: TopicState, typed: string): Markup {
   </section>`
 }
 
-/** Where each partition would begin. Without a time, after its last record. */
+/** Computes the new start offset of each partition. Without a time, all records are deleted. */
 async function planDeletions({ admin }: Client, topic: string, timeMs: number | null): Promise<readonly Deletion[]> {
   const { partitions } = await admin.describeTopic(topic)
   const topicPartitions = partitions.map(({ partition }) => ({ topic, partition }))
@@ -109,7 +109,8 @@ async function planDeletions({ admin }: Client, topic: string, timeMs: number | 
     admin.partitionOffsets(topicPartitions, 'earliest'),
     admin.partitionOffsets(topicPartitions, 'latest'),
   ])
-  // This waits for leaders. Otherwise a partition that loses its leader now would count as one whose records are all older.
+  // `offsetsAt` waits for leaders. Otherwise a partition that just lost its leader would appear to have only older
+  // records, and be emptied.
   const kept = timeMs === null ? [] : await admin.offsetsAt(topic, Math.max(0, timeMs))
   return topicPartitions.map((topicPartition, at) => {
     const [first, end] = [firsts[at] ?? null, ends[at] ?? null]

@@ -18,7 +18,7 @@ import { sumRemoteBytes } from '../remote-size.ts'
 import { sameTopic } from '../same-topic.ts'
 import { deletionRefusal, usersText } from './deletion-limits.ts'
 
-/** Shows what is lost with a topic. Its name must be typed. */
+/** Shows what deleting a topic would lose. The user must type its name to confirm. */
 export function deletionPanel(topic: TopicState, { visitor, snapshot, query }: PageRequest): Markup {
   const { name, id, bytesOnDisks } = topic
   const skipsPoint = query['point'] === 'skip'
@@ -71,7 +71,7 @@ async function remove(request: ChangeRequest): Promise<ChangeResult> {
   if (form['point'] !== 'skip' && (await startSafeDeletion(request, { name, id })))
     return { message: null, to: '/restore-points' }
   const { admin } = visitor.client
-  // By its id, because a new topic could get the name at this moment. Old brokers only know names.
+  // Delete by ID, in case the topic is being recreated right now. Fall back to the name for old brokers.
   await admin.deleteTopic({ topicId: id }).catch((error: unknown) => {
     if (!(error instanceof KafkaError) || error.code !== ErrorCode.UNSUPPORTED_VERSION) throw error
     return admin.deleteTopic(name)
@@ -79,7 +79,10 @@ async function remove(request: ChangeRequest): Promise<ChangeResult> {
   return { message: `Deleted topic ${name}. It disappears from lists within 10 seconds.`, to: '/topics' }
 }
 
-/** Resolves with false if the cluster has no bucket. Otherwise the page of restore points shows how the deletion ends. */
+/**
+ * Starts a deletion that first takes a restore point. Its outcome appears on the restore points page. Resolves with
+ * false if the cluster has no bucket.
+ */
 async function startSafeDeletion(
   { visitor }: ChangeRequest,
   { name, id }: Pick<TopicState, 'name' | 'id'>,

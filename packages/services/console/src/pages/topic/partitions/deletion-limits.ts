@@ -4,14 +4,14 @@ import { DELETE_PROTECTION, parseBoolean } from '@millrace/settings'
 
 const MAX_GROUPS = 5
 
-/** Why the console deletes neither a topic nor its records; null if it may. */
+/** Returns the reason why the console may not delete this topic or its records, or null if it may. */
 export function deletionRefusal({ isInternal, settings }: TopicState): string | null {
   if (isInternal) return 'Not possible here: this is an internal topic.'
   if (!parseBoolean(settings.get(DELETE_PROTECTION) ?? '')) return null
   return `Not possible: the topic has ${DELETE_PROTECTION}=true. Change that in its configuration first.`
 }
 
-/** Says who uses a topic; empty if nobody does. */
+/** Describes a topic's current consumers and producers, or returns an empty string if it has none. */
 export function usersText({ groups, recordsPerSecond }: TopicState): string {
   const names = [...groups.slice(0, MAX_GROUPS), ...(groups.length > MAX_GROUPS ? ['others'] : [])].join(', ')
   const readers = `${countText(groups.length)} ${groups.length === 1 ? 'group reads' : 'groups read'} the topic: ${names}. `

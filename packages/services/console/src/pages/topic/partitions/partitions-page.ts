@@ -8,7 +8,7 @@ import { deletionPanel } from './delete-topic.ts'
 import { recordsPanel } from './delete-records.ts'
 import { growthPanel } from './raise-partitions.ts'
 
-/** More columns than that do not fit; then each row names its brokers. */
+/** The most brokers that fit as columns. With more, each row lists its brokers instead. */
 const MAX_COLUMNS = 6
 
 const PANELS = new Map<string, (topic: TopicState, request: PageRequest) => Markup | Promise<Markup>>([
@@ -17,7 +17,7 @@ const PANELS = new Map<string, (topic: TopicState, request: PageRequest) => Mark
   ['topic', deletionPanel],
 ])
 
-/** Which broker has which partition, and what can be done with them. */
+/** Shows the replicas of each partition, and the actions on the topic's partitions. */
 export const partitionsPage: Page = { path: '/topics/:topic/partitions', menuItem: 'topics', show: view }
 
 async function view(request: PageRequest): Promise<PageView> {
@@ -37,7 +37,10 @@ async function view(request: PageRequest): Promise<PageView> {
   })
 }
 
-/** Few partitions stay in the order of their numbers, where users look for them. */
+/**
+ * Ranks a partition for sorting: leaderless highest, then under-replicated. Healthy partitions all tie, so they stay in
+ * numeric order.
+ */
 function needOf({ leader, replicas, isr }: PartitionState): number {
   return leader === null ? 2 : isr.length < replicas.length ? 1 : 0
 }

@@ -16,7 +16,7 @@ import { sameTopic } from '../same-topic.ts'
 const EFFECT =
   'New records of a key can go to another partition than before, so a consumer may see them before older ones of that key. Partitions cannot be removed.'
 
-/** Asks how many partitions a topic shall have, and shows what that does. */
+/** Renders the form that adds partitions, with a preview of the effect. */
 export async function growthPanel(topic: TopicState, request: PageRequest): Promise<Markup> {
   const { name, partitions, id } = topic
   const { query, visitor } = request

@@ -7,10 +7,10 @@ import { VisitorJobs } from '../../jobs/visitor-jobs.ts'
 import type { PageRequest } from '../../page.ts'
 import { userRegistry } from '../../schemas/user-schemas.ts'
 
-/** The index of this many records takes 20 MB. */
+/** Limits a scan. The index of 500,000 records takes 20 MB. */
 export const READ_LIMITS = { timeoutMs: 30_000, maxRecords: 500_000 }
 const MAX_ROWS = 50
-/** Rows stay in memory, so a larger record has no preview. */
+/** Records larger than this have no preview, because rows are kept in memory. */
 const MAX_ROW_BYTES = 8_192
 const STEPS = 60
 const MINUTE_MS = 60_000
@@ -21,7 +21,7 @@ const UNITS = [
   { unit: 'week', stepMs: 7 * 1_440 * MINUTE_MS },
 ] as const
 
-/** How many records are due in each step. */
+/** The number of records due in each time interval. */
 export interface Histogram {
   readonly unit: string
   readonly startMs: number
@@ -30,14 +30,14 @@ export interface Histogram {
 }
 
 export interface Row extends Pick<ScheduleEntry, 'scheduleId' | 'dueMs'> {
-  /** Null if it is too large for a preview. */
+  /** The decoded record, or null if it is too large to preview. */
   readonly record: DecodedRecord | null
   readonly bytes: number
 }
 
 export interface Schedule extends ScheduleSummary {
   readonly readMs: number
-  /** Null unless the whole schedule of a retry topic was read. */
+  /** The waiting retries, or null unless this is a retry topic and its whole schedule was read. */
   readonly retries: WaitingRetries | null
   readonly histogram: Histogram
   /** The first records, in the order of their delivery. */
@@ -63,7 +63,7 @@ async function readSchedule(
   topic: string,
   { signal, onProgress, decoder }: Pick<DeadLetterOptions, 'signal' | 'onProgress'> & { decoder: RecordDecoder },
 ): Promise<ScanResult> {
-  // The snapshot may be outdated, and a request for a schedule topic that does not exist would create it.
+  // List the topics first. The snapshot may be stale, and requesting a missing schedule topic would create it.
   if (!scheduledTargets(await client.admin.listTopics(signal && { signal })).includes(topic)) return 'no-schedule'
   using reader = await ScheduleReader.open(client, topic, {
     ...READ_LIMITS,

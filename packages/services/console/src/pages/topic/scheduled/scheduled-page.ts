@@ -22,7 +22,7 @@ import { type Row, scanSchedule, type Schedule } from './schedule-scan.ts'
 
 const RUNNING_MS = 1_000
 
-/** The records that wait for a topic, and when they are due. */
+/** Shows a topic's scheduled records, and when they are due. */
 export const scheduledPage: Page = { path: '/topics/:topic/scheduled', menuItem: 'topics', show: view }
 
 async function view(request: PageRequest): Promise<PageView> {
@@ -80,7 +80,10 @@ function details(schedule: Schedule): Markup {
     ${dueChart(schedule)} ${table(schedule)}`
 }
 
-/** In the beginning of a schedule topic, the records that were delivered since look overdue. */
+/**
+ * Whether the scan reached the readable end of the schedule. If it stopped earlier, records that have since been
+ * delivered look overdue.
+ */
 function isCurrent({ unread }: Schedule): boolean {
   return unread === null || unread.reason === 'open-transaction'
 }

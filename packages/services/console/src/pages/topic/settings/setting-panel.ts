@@ -15,7 +15,7 @@ interface PanelOptions {
   readonly isAll: boolean
 }
 
-/** Asks for a new value of a setting; when it is in the URL, shows what it changes. */
+/** Renders the form that changes a setting, with a preview once the URL has a new value. */
 export async function settingPanel(setting: ConfigEntry, options: PanelOptions): Promise<Markup> {
   const { query } = options
   const isReset = query['reset'] === '1'
@@ -60,7 +60,8 @@ async function renderPreview(setting: ConfigEntry, to: string | null, options: P
   const { name, value, documentation } = setting
   const then = to ?? inheritedValue(setting) ?? ''
   const change = { name, from: value ?? '', to: then, replicas: topic.partitions[0]?.replicas.length ?? 1 }
-  // A value of the topic can be the same as the default. Without it the topic follows when the default changes.
+  // Removing an override is a change even if it equals the default, because the topic then follows future changes of
+  // the default.
   const isUnchanged = to === null ? setting.source !== 'topic' : to === value
   const refusal = isUnchanged
     ? 'It has this value already.'

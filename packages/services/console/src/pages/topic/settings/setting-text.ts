@@ -7,7 +7,7 @@ const UNITS: readonly (readonly [ending: string, ms: number])[] = [
   ['.seconds', 1_000],
 ]
 
-/** The value of a setting as users say it: `30 days`, `1.1 GB`, `no limit`. */
+/** Formats a setting's value for display, such as `30 days`, `1.1 GB` or `no limit`. */
 export function settingText(name: string, value: string | null): string {
   if (value === null) return 'hidden'
   if (value === '') return 'empty'
@@ -29,7 +29,7 @@ interface Change {
   readonly replicas: number
 }
 
-/** What happens after a change, where it is more than the documentation of the setting says. */
+/** Describes the effects of a change that the setting's documentation does not cover. */
 export function describeEffect({ name, from, to, replicas }: Change): string | null {
   const isLess = parseLimit(to) < parseLimit(from)
   if (name === 'retention.ms')
@@ -54,7 +54,7 @@ export function describeEffect({ name, from, to, replicas }: Change): string | n
   return null
 }
 
-/** Why a change would do harm that nobody wants; null if it would not. */
+/** Returns a warning if a change is clearly harmful, or null. */
 export function describeRisk({ name, to, replicas }: Change): string | null {
   return name === 'min.insync.replicas' && Number(to) > replicas
     ? `Not possible: the topic has ${pluralize(replicas, 'replica')}, so all writes with acks=all would be rejected.`

@@ -17,7 +17,7 @@ import { resolveTopic, topicView } from '../topic-frame.ts'
 import { settingPanel } from './setting-panel.ts'
 import { inheritedValue, settingText } from './setting-text.ts'
 
-/** The settings of a topic: those of its own with their defaults, and on request all. */
+/** Shows a topic's overrides next to their defaults, or all settings on request. */
 export const settingsPage: Page = { path: '/topics/:topic/settings', menuItem: 'topics', show: view }
 
 async function view(request: PageRequest): Promise<PageView> {
@@ -42,7 +42,7 @@ async function view(request: PageRequest): Promise<PageView> {
   })
 }
 
-/** The settings with what they would be without a value of the topic. */
+/** Reads a topic's settings, including the defaults that they override. */
 async function readSettings({ visitor }: PageRequest, topic: TopicState): Promise<readonly ConfigEntry[]> {
   const { configs } = visitor.client.admin
   const [settings = []] = await configs.describe([{ type: 'topic', name: topic.name }], { synonyms: true })
