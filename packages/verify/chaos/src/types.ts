@@ -63,11 +63,14 @@ export interface Environment {
   readonly connection?: Partial<ConnectionOptions>
   /** Why this environment cannot inject a kind of fault; null if it can. */
   whyUnsupported(kind: FaultKind): string | null
-  /** Replaces the state of the network: packets on these links are blocked, delayed or lost. Links that are not named work. Clients reach every node. */
+  /**
+   * Replaces the current network faults between nodes: cuts, delay and loss. Unlisted links are restored. Clients can
+   * always reach every node.
+   */
   links(state: {
     readonly cut?: readonly Link[]
     readonly delayMs?: number
-    /** In percent. */
+    /** The packet loss, in percent. */
     readonly loss?: number
   }): Promise<void>
   /** Stops everything and deletes the files, unless `keep` is set. */
@@ -77,13 +80,13 @@ export interface Environment {
 /** The clients of a run and the history of their operations. Times are microseconds since the start of the run, from one monotonic clock. */
 export interface Workload {
   readonly history: readonly Operation[]
-  /** The transactions, which the history does not have. */
+  /** The transactions, which are recorded separately from the history. */
   readonly ledger: Ledger
   /** The number of successful operations and transactions so far. */
   readonly progress: number
   /** Creates the topics and starts the clients. */
   start(): Promise<void>
-  /** Starts no new operations. Resolves when all have completed. */
+  /** Stops starting operations, and resolves when those in flight have completed. */
   quiesce(): Promise<void>
   /** New clients read everything from the log start. Their polls and lookups are added to the history with `final`. */
   readAll(timeoutMs: number): Promise<void>
@@ -93,13 +96,13 @@ export interface Workload {
 /** A fault that was active during a run. */
 export interface FaultRecord {
   readonly kind: FaultKind
-  /** A description of the nodes, links or files. */
+  /** A description of the affected nodes, links or files. */
   readonly detail: string
   readonly startedUs: number
   readonly endedUs: number
   /** Whether a majority of the nodes were up and connected, so that clients must make progress. */
   readonly majority: boolean
-  /** The number of operations that succeeded in this time. */
+  /** The number of operations that succeeded during the fault. */
   readonly succeeded: number
 }
 
@@ -120,11 +123,13 @@ export interface ChaosReport {
   readonly healedUs: number
   readonly readUs: number
   readonly faults: readonly FaultRecord[]
-  /** What the schedule of the faults depends on besides the seed. Reports of earlier versions do not have it. */
+  /** The inputs of the fault schedule other than the seed. Absent in reports of earlier versions. */
   readonly schedule?: FaultSchedule
   /** Kinds of faults that this environment cannot inject, with the reason. */
   readonly skipped: readonly { readonly kind: FaultKind; readonly reason: string }[]
   readonly history: readonly Operation[]
-  /** With the operations that contradict each other, where there are any: the page shows what happened around them. */
+  /**
+   * The violations, each with its conflicting operations if there are any. The page shows what happened around these.
+   */
   readonly violations: readonly (Pick<Violation, 'invariant' | 'message'> & Partial<Pick<Violation, 'operations'>>)[]
 }

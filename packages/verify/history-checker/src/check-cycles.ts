@@ -3,12 +3,12 @@ import type { Operation } from './operation.ts'
 import type { Findings } from './findings.ts'
 import type { HistoryIndex } from './history-index.ts'
 
-/** For each transaction those whose values it has read, with the poll that returned them. */
+/** Maps each transaction to the transactions that it read from, each with the poll that shows the read. */
 type ReadsFrom = ReadonlyMap<string, ReadonlyMap<string, Operation>>
 
 /**
- * Transactions that have read each other's values in a cycle (Adya's G1c): none of them can have been the first. Only reads are checked. Kafka allows cycles that
- * involve write-write edges, because the records of concurrent transactions interleave in the log.
+ * Finds transactions that read each other's writes in a cycle (Adya's G1c). Only write-read edges count: Kafka allows
+ * write-write cycles, because concurrent transactions interleave in the log.
  */
 export function checkCycles(index: HistoryIndex, findings: Findings): void {
   const readsFrom = buildReadsFrom(index)
@@ -33,7 +33,7 @@ function buildReadsFrom({ partitions, senders }: HistoryIndex): ReadsFrom {
   return readsFrom
 }
 
-/** Follows the transactions that each one has read from, depth first. Returns the first cycle, or nothing. */
+/** Searches the reads-from graph depth first. Returns the first cycle, or an empty list. */
 function findCycle(readsFrom: ReadsFrom): readonly string[] {
   const writersOf = (name: string): Iterator<string, undefined> => (readsFrom.get(name) ?? new Map()).keys()
   const finished = new Set<string>()

@@ -2,7 +2,10 @@ import { logName } from './operation.ts'
 import type { Findings } from './findings.ts'
 import type { HistoryIndex, PartitionHistory } from './history-index.ts'
 
-/** Checks that new clients find everything at the end, from the log start on: all records that all replicas have acknowledged, and all that any client has read. */
+/**
+ * Checks that the final read found every record above the log start that was acknowledged with acks=all or read by any
+ * client.
+ */
 export function checkEnd(index: HistoryIndex, partition: PartitionHistory, findings: Findings): void {
   const start = partition.finalStart ?? 0
   const lost = (offset: number): boolean => offset >= start && !partition.readInTheEnd.has(offset)
@@ -25,13 +28,16 @@ export function checkEnd(index: HistoryIndex, partition: PartitionHistory, findi
       )
 }
 
-/** `read_uncommitted` consumers also get the records of transactions that are aborted later. */
+/**
+ * Whether a value is visible with `read_committed`. Having been read is not enough, because `read_uncommitted`
+ * consumers also see aborted records.
+ */
 function isVisible(index: HistoryIndex, value: string): boolean {
   const sender = index.senders.get(value)
   return sender === undefined || index.isVisible(sender.operation)
 }
 
-/** The log start must follow from the requested deletions. */
+/** Checks that the log start offset is explained by the requested deletions. */
 export function checkLogStart(partition: PartitionHistory, findings: Findings): void {
   for (const operation of [...partition.polls, ...partition.lookups]) {
     const { kind, asked, answer = -1, logStart = -1 } = operation

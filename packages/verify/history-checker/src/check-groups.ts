@@ -20,7 +20,7 @@ interface Reset {
   readonly atUs: number
 }
 
-/** Compares the responses of group coordinators: who owns a partition, and which offset is committed. */
+/** Checks that the coordinators' responses agree on partition ownership and committed offsets. */
 export function checkGroups(index: HistoryIndex, history: readonly Operation[], findings: Findings): void {
   const partitions = new Map<string, GroupPartition>()
   const owners = new Map<string, Operation>()
@@ -71,7 +71,7 @@ function findResets(history: readonly Operation[]): ReadonlyMap<string, readonly
   return resets
 }
 
-/** In one generation a partition has only one owner. */
+/** Checks that a partition has only one owner per generation. */
 function checkOwner(
   owners: Map<string, Operation>,
   claim: Operation,
@@ -91,8 +91,9 @@ function checkOwner(
 }
 
 /**
- * A committed offset must be returned from then on, or a later one. A new owner of a partition continues at the committed offset, and the former owner
- * commits no more, so committed offsets only increase, except as `cameLate` and `followsReset` describe.
+ * Checks that OffsetFetch never returns less than an offset committed earlier. Offsets only increase, because a new
+ * owner resumes at the committed offset and the old owner stops committing. `cameLate` and `followsReset` are the
+ * exceptions.
  */
 function checkCommitted(partition: GroupPartition, findings: Findings): void {
   const { name, commits, committed } = partition
@@ -114,7 +115,10 @@ function checkCommitted(partition: GroupPartition, findings: Findings): void {
   checkPhantoms(partition, findings)
 }
 
-/** When a partition has a new owner, the former one must not commit any more. Its generation or member epoch is stale. */
+/**
+ * Checks that a partition's previous owner cannot commit once it has a new owner, because its generation or member
+ * epoch is stale.
+ */
 function checkFenced({ name, claims, commits }: GroupPartition, findings: Findings): void {
   let at = 0
   let owner: Operation | null = null
@@ -131,7 +135,10 @@ function checkFenced({ name, claims, commits }: GroupPartition, findings: Findin
   }
 }
 
-/** A group has read what it commits, so a committed offset is not above the high watermark. That never decreases, so its last value is a bound too. */
+/**
+ * Checks that no committed offset exceeds the final high watermark. A group commits only what it has read, and the high
+ * watermark never decreases.
+ */
 function checkEnds(index: HistoryIndex, { name, commits, committed }: GroupPartition, findings: Findings): void {
   const [first] = [...commits, ...committed]
   if (first === undefined) return
@@ -175,7 +182,8 @@ function mayComeLate({ outcome, error, copies = 1 }: Operation): boolean {
 }
 
 /**
- * A commit without a response may reach the coordinator after the next one, on an old connection. It is valid as long as the generation lasts.
+ * Whether a delayed commit explains the fetched offset. A commit without a response can arrive on an old connection
+ * after a newer commit, and is valid within its generation.
  */
 function cameLate(late: Operation, last: Operation, fetched: Operation): boolean {
   const stood = (late.generation ?? -1) >= (last.generation ?? -1)
@@ -185,8 +193,9 @@ function cameLate(late: Operation, last: Operation, fetched: Operation): boolean
 }
 
 /**
- * A leader hides deleted records before its followers know of the deletion, as in Kafka. If it fails then, the next leader has a lower log
- * start, and a consumer that resets its offset moves back. This explains its commits up to the first one that succeeds.
+ * Whether an offset reset explains a decreasing commit. As in Kafka, a leader can fail before its followers learn of a
+ * deletion. The next leader then has a lower log start, so a consumer that resets moves backward. This excuses its
+ * commits up to the first that succeeds.
  */
 function followsReset({ commits, resets }: GroupPartition, last: Operation, next: Operation): boolean {
   return resets.some(({ client, from, to, atUs }) => {
@@ -225,7 +234,7 @@ class Floor {
     return this.last
   }
 
-  /** Ignores operations that ended until then. */
+  /** Forgets the operations that ended before the last queried time. */
   forget(): void {
     this.last = null
   }

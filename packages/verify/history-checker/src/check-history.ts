@@ -12,8 +12,9 @@ import { Findings } from './findings.ts'
 import { HistoryIndex } from './history-index.ts'
 
 /**
- * Finds contradictory responses to clients. The time is linear in the length of the history, except for sorting. What may be deleted follows
- * from the requests in the history. If new clients have read everything at the end (`final` polls), records that they did not find are treated as lost.
+ * Checks a history for contradictory responses, in linear time apart from sorting. Records may be missing only if a
+ * request in the history allowed their deletion. If there are `final` polls, records that they did not return count as
+ * lost.
  */
 export function checkHistory(history: readonly Operation[]): Violation[] {
   const index = new HistoryIndex(history)

@@ -3,21 +3,22 @@ import { Findings } from './findings.ts'
 import { logName, type Operation } from './operation.ts'
 import type { Violation } from './violation.ts'
 
-/** A topic, from its creation to its deletion. Several topics can have one name, one after the other. */
+/** One lifetime of a topic, from creation to deletion. Successive incarnations can share a name. */
 export interface TopicIncarnation {
   readonly name: string
   readonly id: string
-  /** When the cluster decided it, on the clock of the history. */
+  /** When the cluster created the topic, on the history's clock. */
   readonly createdUs: number
-  /** Infinity if it was not deleted. */
+  /** When the topic was deleted, or Infinity if it still exists. */
   deletedUs: number
-  /** The `mark` of the request that has created it, if the requests have marks. */
+  /** The `mark` of the request that created the topic, if requests carry marks. */
   mark?: string
 }
 
 /**
- * Checks the responses about topics that were deleted and created again under the same name. `incarnations` are the decisions of the cluster, in order.
- * Every value and every committed offset in the history must be unique. Offsets never expire in it.
+ * Checks the responses about topics that were deleted and recreated under the same name. `incarnations` lists what the
+ * cluster actually did, in order. Assumes that all values and committed offsets in the history are unique, and that
+ * offsets never expire.
  */
 export function checkIncarnations(
   history: readonly Operation[],
@@ -33,7 +34,10 @@ export function checkIncarnations(
 
 // Creations and deletions.
 
-/** Each decision has a request of its own that was in flight at that time. So no request is executed twice, and no rejected one is. */
+/**
+ * Checks that each creation and deletion matches a distinct request that was in flight at the time. This catches
+ * requests that were executed twice, or executed although rejected.
+ */
 function checkDecisions(
   history: readonly Operation[],
   incarnations: readonly TopicIncarnation[],
@@ -61,7 +65,10 @@ interface Decision {
   readonly mark?: string | undefined
 }
 
-/** Every decision needs a request of its own, and every acknowledged request a decision. If both are possible, so are both at once. */
+/**
+ * Checks that every decision has a distinct request, and every acknowledged request a distinct decision. The two can be
+ * checked separately: if both matchings exist, so does a combined matching.
+ */
 function match(decisions: readonly Decision[], requests: readonly Operation[], findings: Findings): void {
   const canMatch = ({ id, atUs, mark }: Decision, one: Operation): boolean =>
     (one.topicId ?? id) === id && one.mark === mark && one.invokedUs <= atUs && atUs <= deadlineUs(one)
@@ -100,7 +107,7 @@ function findUnmatched<A, B>(
   return ones.find((one) => !assign(one, new Set()))
 }
 
-/** A request with an indeterminate outcome may be executed at any later time. */
+/** Returns the latest time at which a request can have taken effect. There is no limit if its outcome is unknown. */
 function deadlineUs({ outcome, endedUs }: Pick<Operation, 'outcome' | 'endedUs'>): number {
   return outcome === 'ok' ? endedUs : Infinity
 }
@@ -144,7 +151,10 @@ function describeForeign(
   return isEarlier ? 'was acknowledged before this topic existed' : null
 }
 
-/** A duplicate of a request that addresses the topic by name may arrive after the topic was recreated, and is written there if its transaction is open. */
+/**
+ * Whether a late duplicate can explain this record. A request that identifies its topic by name may reach the recreated
+ * topic, which accepts it while the transaction is open.
+ */
 function mayBeRepeated(send: Operation | undefined, incarnation: TopicIncarnation | undefined): boolean {
   const { copies = 1, topicId, settledUs = 0 } = send ?? {}
   return copies > 1 && topicId === undefined && incarnation !== undefined && incarnation.createdUs < settledUs
@@ -152,7 +162,10 @@ function mayBeRepeated(send: Operation | undefined, incarnation: TopicIncarnatio
 
 // Committed offsets.
 
-/** A group gets the last offset that was committed for this topic, and none that was committed for an earlier one of that name. */
+/**
+ * Checks that OffsetFetch returns the last offset committed for this incarnation of the topic, and never an earlier
+ * incarnation's.
+ */
 function checkOffsets(
   history: readonly Operation[],
   incarnations: readonly TopicIncarnation[],
@@ -174,7 +187,10 @@ function checkOffsets(
   }
 }
 
-/** The topic for which offsets were fetched. By name that is clear only if nothing changes any more, or if there was only one of that name. */
+/**
+ * Finds the incarnation whose offsets were fetched. Without a topic ID, this is known only for the final read, or if
+ * the name was used only once.
+ */
 function findIncarnation(
   { topicId, final, endedUs }: Operation,
   named: readonly TopicIncarnation[],
@@ -185,7 +201,7 @@ function findIncarnation(
 }
 
 interface Committed {
-  /** In the order in which they were sent. */
+  /** The commits, in the order in which they were sent. */
   readonly commits: readonly Operation[]
   readonly named: readonly TopicIncarnation[]
   readonly findings: Findings
@@ -232,13 +248,19 @@ function isAborted({ transaction }: Operation): boolean {
   return transaction?.outcome === 'aborted' || transaction?.outcome === 'open'
 }
 
-/** The time by which the offset had certainly taken effect. Never, in a transaction that is not known to be committed. */
+/**
+ * Returns the time by which a commit had certainly taken effect, or Infinity if its transaction is not known to have
+ * committed.
+ */
 function settledUs({ transaction, endedUs, settledUs: atUs = Infinity }: Operation): number {
   if (transaction === undefined) return endedUs
   return transaction.outcome === 'committed' ? atUs : Infinity
 }
 
-/** Whether a commit was executed after another one: it was sent after that one's response, or later on the same connection. */
+/**
+ * Whether `commit` was certainly executed after `other`: it was sent after `other`'s response, or later on the same
+ * connection.
+ */
 function isAfter(commit: Operation, other: Operation): boolean {
   if (other.outcome === 'ok' && other.endedUs < commit.invokedUs) return true
   return commit.connection !== undefined && commit.connection === other.connection

@@ -17,8 +17,9 @@ export function checkLookups(index: HistoryIndex, partition: PartitionHistory, f
 }
 
 /**
- * Records that a client has read stay in the log of this leader and of all later ones. So the end never goes back, the position never becomes out of range,
- * and the epoch of the last batch does not end before it. An isolated former leader may return less, so only requests with an epoch are checked.
+ * Checks that later responses agree with what a client has read: the end offset never decreases, the position stays in
+ * range, and the last batch's epoch does not end before it. Only requests with a leader epoch count, because an
+ * isolated former leader may be stale.
  */
 function checkPositions(partition: PartitionHistory, findings: Findings): void {
   const progress = new Map<string, Progress>()
@@ -58,7 +59,9 @@ function checkPositions(partition: PartitionHistory, findings: Findings): void {
   }
 }
 
-/** The first record with at least this timestamp, if it and all records before it are known. */
+/**
+ * Checks that a timestamp lookup returns the first record at or after the timestamp, if all records up to it are known.
+ */
 function checkTimestamps({ senders }: HistoryIndex, partition: PartitionHistory, findings: Findings): void {
   const lookups = partition.lookups.filter(({ asked, answer = -1 }) => asked === 'timestamp' && answer >= 0)
   if (lookups.length === 0) return
@@ -86,7 +89,10 @@ function checkTimestamps({ senders }: HistoryIndex, partition: PartitionHistory,
   }
 }
 
-/** A client has only one operation on a partition at a time, so they can be sorted by their ends. */
+/**
+ * Sorts polls and lookups by end time. This preserves each client's order, because a client has one operation per
+ * partition at a time.
+ */
 function inOrder({ polls, lookups }: PartitionHistory): Operation[] {
   return [...polls, ...lookups].sort((a, b) => a.endedUs - b.endedUs)
 }

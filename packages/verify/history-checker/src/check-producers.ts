@@ -21,8 +21,8 @@ export function checkProducerIds({ producers }: HistoryIndex, findings: Findings
 }
 
 /**
- * The batches of an idempotent producer are in the log in the order of their sequence numbers, and within one epoch none is missing. After records were
- * deleted a broker may not know the producer any more, and then accepts any sequence number.
+ * Checks that an idempotent producer's batches are in sequence order, without gaps within an epoch. Skipped after
+ * deletions, because a broker that has forgotten a producer accepts any sequence number.
  */
 export function checkSequences(index: HistoryIndex, partition: PartitionHistory, findings: Findings): void {
   if (partition.deletable > 0) return
@@ -53,7 +53,7 @@ export function checkSequences(index: HistoryIndex, partition: PartitionHistory,
   }
 }
 
-/** The sends of each idempotent producer. Their order in the history is that of the sequence numbers. */
+/** Groups the idempotent sends by producer, each group in sequence order. */
 function byProducer({ sends }: PartitionHistory): Iterable<readonly Operation[]> {
   const found = new Map<number, Operation[]>()
   for (const send of sends) {

@@ -14,7 +14,8 @@ export function checkReads(index: HistoryIndex, partition: PartitionHistory, fin
           first.operation,
           poll,
         )
-      // The writer of a value that was read before is known to be right, unless it depends on the reader.
+      // Check a value's writer only on its first read. With transactions, check every read, because the result depends
+      // on the reader.
       const isKnown = first.value === value && first.operation !== poll && !partition.hasTransactions
       if (!isKnown) checkWriter(index, poll, value, findings)
     }

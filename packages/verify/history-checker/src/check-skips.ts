@@ -3,14 +3,16 @@ import type { Operation } from './operation.ts'
 import type { Findings } from './findings.ts'
 import type { HistoryIndex, PartitionHistory } from './history-index.ts'
 
-/** Checks that readers get all records from their position on, in order: within a poll, from one poll to the next, and all readers together. */
+/**
+ * Checks that no record is skipped or reordered: within a poll, between a client's polls, or by all readers together.
+ */
 export function checkSkips(index: HistoryIndex, partition: PartitionHistory, findings: Findings): void {
   const records = new Records(index, partition)
   for (const poll of partition.polls) checkPoll(poll, records, findings)
   checkPassed(index, partition, checkRuns(partition, records, findings), findings)
 }
 
-/** The records that no reader may skip. Without transactions each offset has one. */
+/** The offsets of the records that no reader may skip. Without transactions, that is every offset. */
 class Records {
   /** The known offsets with a committed record, in order; null if there are no gaps. */
   private readonly offsets: Float64Array | null = null
@@ -23,7 +25,7 @@ class Records {
     this.offsets = Float64Array.from(offsets).sort()
   }
 
-  /** Whether there is a record from one offset up to another one, which is not included. */
+  /** Whether there is a record in [from, to). */
   isBetween(from: number, to: number): boolean {
     const { offsets } = this
     if (offsets === null || to <= from) return to > from
@@ -50,7 +52,7 @@ interface Run {
   last: Operation
 }
 
-/** A poll starts where the last one ended, unless the consumer has changed its position, or has got the partition in a rebalance. */
+/** Checks that each poll starts where the previous poll ended, except after a seek or a rebalance. */
 function checkRuns({ polls, afterClaims }: PartitionHistory, records: Records, findings: Findings): readonly Run[] {
   const runs: Run[] = []
   const byClient = new Map<string, Run>()
@@ -76,8 +78,8 @@ function checkRuns({ polls, afterClaims }: PartitionHistory, records: Records, f
 }
 
 /**
- * A record that was acknowledged is lost if readers have passed its offset and none of them has got it. Records after the last one that was read may still be
- * read.
+ * Reports an acknowledged record as lost if readers passed its offset and none received it. Records beyond the last
+ * read offset are not checked.
  */
 function checkPassed(
   index: HistoryIndex,

@@ -4,14 +4,15 @@ import { COPIES_TOPIC, type CommittedValue, type FinalLog, type Ledger, TRANSFER
 import { type LedgerTransaction, type TransactionalWrite, logName, type Operation } from './operation.ts'
 import type { Violation } from './violation.ts'
 
-/** Does the same as {@link checkLedger}, and throws the first violation. */
+/** Like {@link checkLedger}, but throws the first violation. */
 export function checkTransactions(ledger: Ledger): void {
   const [first] = checkLedger(ledger)
   if (first !== undefined) throw first
 }
 
 /**
- * Compares what `read_committed` consumers have seen with the transaction outcomes reported to producers. Call it when everything was read at the end.
+ * Compares what `read_committed` consumers saw with the transaction outcomes reported to producers. Call it after the
+ * final read.
  */
 export function checkLedger(ledger: Ledger): readonly Violation[] {
   const findings = new Findings()
@@ -26,7 +27,10 @@ export function checkLedger(ledger: Ledger): readonly Violation[] {
   return findings.violations
 }
 
-/** The committed records of a partition, by the transaction's write. A value can occur in two topics, and a copy again after an abort. */
+/**
+ * A partition's committed records, for looking up a transaction's writes. Values are not globally unique: they occur in
+ * two topics, and a copy is written again after an abort.
+ */
 class CommittedLog {
   readonly final: FinalLog
   private readonly offsets = new Map<string, number[]>()
@@ -42,14 +46,14 @@ class CommittedLog {
     return this.offsets.get(value) ?? []
   }
 
-  /** The values from one offset up to another one, which is not included. */
+  /** Returns the values at offsets in [from, to). */
   between(from: number, to: number): FinalLog['values'] {
     const { values } = this.final
     return values.slice(firstFrom(values, from), firstFrom(values, to))
   }
 }
 
-/** No transaction is open at the end, so `read_committed` consumers get everything. */
+/** Checks that no transaction is left open, so that the last stable offset equals the high watermark. */
 function checkStableEnd({ lastStableOffset, highWatermark, ...topicPartition }: FinalLog, findings: Findings): void {
   if (lastStableOffset !== highWatermark)
     findings.add(
@@ -60,12 +64,12 @@ function checkStableEnd({ lastStableOffset, highWatermark, ...topicPartition }: 
 
 interface Outcomes {
   readonly logs: ReadonlyMap<string, CommittedLog>
-  /** Gets the values of all transactions that are visible. */
+  /** Collects the values of all visible transactions. */
   readonly known: Set<string>
   readonly findings: Findings
 }
 
-/** All records of a committed transaction are visible, and none of one that was aborted or never committed. */
+/** Checks that a committed transaction is fully visible, and that an aborted or unfinished transaction is invisible. */
 function checkOutcome(transaction: LedgerTransaction, { logs, known, findings }: Outcomes): void {
   const { name, outcome, writes } = transaction
   const operation = toOperation(transaction)
@@ -96,7 +100,7 @@ function checkOutcome(transaction: LedgerTransaction, { logs, known, findings }:
   if (seen !== undefined) for (const write of writes) known.add(`${logName(write)} ${write.value}`)
 }
 
-/** Every record has a transaction, and is there once. The records of one producer have the order in which it has sent them. */
+/** Checks that every record belongs to a known transaction, occurs once, and is in its producer's send order. */
 function checkOrigins({ final }: CommittedLog, known: ReadonlySet<string>, findings: Findings): void {
   const last = new Map<string, number>()
   const seen = new Set<string>()
@@ -114,7 +118,7 @@ function checkOrigins({ final }: CommittedLog, known: ReadonlySet<string>, findi
   }
 }
 
-/** What a reader saw during the run is what is there at the end: nothing else, and nothing less. */
+/** Checks that each read during the run matches the final log exactly. */
 function checkReads({ reads }: Ledger, logs: ReadonlyMap<string, CommittedLog>, findings: Findings): void {
   for (const read of reads) {
     const { from, next, values, client } = read
@@ -137,7 +141,7 @@ function checkSums({ finalLogs }: Ledger, findings: Findings): void {
   if (sum !== 0) findings.add('account-sum', `the accounts add up to ${sum}, but transfers only move amounts`)
 }
 
-/** The copy of a partition has its records up to the committed offset, in the same order. */
+/** Checks that each partition's copy has the source's records up to the committed offset, in order. */
 function checkCopies({ finalLogs, copiedUpTo }: Ledger, findings: Findings): void {
   for (const { topic, partition, values } of finalLogs) {
     if (topic !== TRANSFERS_TOPIC) continue
@@ -154,7 +158,7 @@ function checkCopies({ finalLogs, copiedUpTo }: Ledger, findings: Findings): voi
   }
 }
 
-/** The producer, the index of the value among all of its values, and the amount. */
+/** Parses a value into its producer, its index among that producer's values, and its amount. */
 function parse(value: string): { readonly producer: string; readonly index: number; readonly amount: number } {
   const [name = '', amount] = value.split('=')
   const [transaction = '', at] = name.split('/')
@@ -175,7 +179,7 @@ function firstFrom(values: FinalLog['values'], offset: number): number {
   return firstIndex(values.length, (at) => (values[at] as CommittedValue).offset >= offset)
 }
 
-/** The transaction as an operation, which shows where and when it was. */
+/** Converts a transaction to an operation, so that a violation can show its partition and time. */
 function toOperation({ transactionalId, invokedUs, outcome, writes }: LedgerTransaction): Operation {
   const { topic = '', partition = -1 } = writes[0] ?? {}
   const result = outcome === 'committed' ? 'ok' : outcome === 'aborted' ? 'fail' : 'info'

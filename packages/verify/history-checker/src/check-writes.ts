@@ -10,7 +10,7 @@ export function checkWrites(partition: PartitionHistory, findings: Findings): vo
   checkConnections(partition, findings)
 }
 
-/** An offset that was acknowledged with acks=all belongs to this value forever. */
+/** Checks that an offset acknowledged with acks=all never holds a different value. */
 function checkAcknowledged(partition: PartitionHistory, findings: Findings): void {
   const acknowledged = new Map<number, Operation>()
   for (const send of partition.sends) {
@@ -38,8 +38,8 @@ function checkAcknowledged(partition: PartitionHistory, findings: Findings): voi
 }
 
 /**
- * A value is in the log at most as often as its producer may have sent it. A batch of an idempotent producer may be written a second time after it was deleted,
- * because a replica that starts after the deleted records does not know it.
+ * Checks that a value is in the log no more often than it may have been sent. An idempotent batch may be written again
+ * after its deletion, because a replica whose log starts later has no state for it.
  */
 function checkDuplicates(partition: PartitionHistory, findings: Findings): void {
   for (const send of partition.sends) {
@@ -49,7 +49,7 @@ function checkDuplicates(partition: PartitionHistory, findings: Findings): void 
       return send.numbered === undefined ? all : all.filter((offset) => offset >= partition.deletable)
     })
     offsets.forEach((offsets, at) => {
-      // A rejected write that is in the log is reported as G1a.
+      // Always allow one copy. A rejected write that is in the log is reported elsewhere, as an aborted read (G1a).
       if (offsets.length > Math.max(1, copies))
         findings.add(
           'duplicate',
@@ -61,7 +61,10 @@ function checkDuplicates(partition: PartitionHistory, findings: Findings): void 
   }
 }
 
-/** The values of a send are in the log in its order, and without a gap if they are one batch. A client that hides its requests may have made several. */
+/**
+ * Checks that a send's values are in order in the log, and contiguous if they formed one batch. A real client may have
+ * split them into several batches.
+ */
 function checkOrder(send: Operation, offsets: readonly (readonly number[])[], findings: Findings): void {
   let before: { readonly at: number; readonly offset: number } | null = null
   for (const [at, [offset, ...more]] of offsets.entries()) {
@@ -80,7 +83,7 @@ function checkOrder(send: Operation, offsets: readonly (readonly number[])[], fi
   }
 }
 
-/** A record that was acknowledged before a send began has a smaller offset. */
+/** Checks that a send gets higher offsets than every record that was acknowledged before it began. */
 function checkRealTime(partition: PartitionHistory, findings: Findings): void {
   const begun = partition.sends.filter(isAcknowledged).sort((a, b) => a.invokedUs - b.invokedUs)
   const ended = begun.slice().sort((a, b) => a.endedUs - b.endedUs)
@@ -100,8 +103,8 @@ function checkRealTime(partition: PartitionHistory, findings: Findings): void {
 }
 
 /**
- * Requests of one connection are appended in the order in which they were sent. Only final offsets count: those of records that were read, or acknowledged
- * by all replicas.
+ * Checks that the requests of one connection are appended in send order. Only records that were read or acknowledged
+ * with acks=all count, because other offsets can change.
  */
 function checkConnections(partition: PartitionHistory, findings: Findings): void {
   const before = new Map<number, { readonly send: Operation; readonly offset: number }>()

@@ -22,17 +22,17 @@ export class PartitionHistory {
   readonly polls: Operation[] = []
   readonly lookups: Operation[] = []
   readonly read = new Map<number, Reader>()
-  /** The offsets that the new clients at the end have read. */
+  /** The offsets that the final read returned. */
   readonly readInTheEnd = new Set<number>()
   /** Every known offset of a value, from polls and acknowledgements. */
   readonly offsetsByValue = new Map<string, number[]>()
-  /** The first polls of clients after the partition was assigned to them. They start at a committed offset. */
+  /** Each client's first poll after it was assigned the partition. These polls start at a committed offset. */
   readonly afterClaims = new Set<Operation>()
   /** Records below this offset may have been deleted, so they need not exist. */
   deletable = 0
-  /** The log start that the new clients at the end have got; null if none has got one. */
+  /** The log start offset in the final read, or null if it is unknown. */
   finalStart: number | null = null
-  /** The high watermark as the new clients at the end have seen it; null if they have seen nothing of the partition. */
+  /** The high watermark in the final read, or null if that read did not cover the partition. */
   finalEnd: number | null = null
   /** Whether there were transactions. They leave gaps in the offsets: control records, and records that were aborted. */
   hasTransactions = false
@@ -85,7 +85,10 @@ export class HistoryIndex {
   readonly senders = new Map<string, Sender>()
   /** All successful InitProducerId operations. */
   readonly producers: Operation[] = []
-  /** Whether new clients have read everything at the end. Then a value that they did not return is not in the log. */
+  /**
+   * Whether the history ends with a complete final read. If so, a value that this read did not return is not in the
+   * log.
+   */
   readonly complete: boolean
   private readonly byName = new Map<string, PartitionHistory>()
   /** Topics that had a retention limit at any time. */
@@ -108,7 +111,10 @@ export class HistoryIndex {
     return getOrInsert(this.byName, name, () => new PartitionHistory(operation))
   }
 
-  /** Whether `read_committed` consumers get what the operation has written. A transaction that they have seen was committed, even if its client got no response. */
+  /**
+   * Whether a write is visible to `read_committed` consumers. A transaction that they saw counts as committed, even if
+   * its producer got no response.
+   */
   isVisible({ transaction }: Operation): boolean {
     if (transaction === undefined || transaction.outcome === 'committed') return true
     return transaction.outcome === 'unknown' && this.seen.has(transaction.name)
@@ -147,7 +153,7 @@ export class HistoryIndex {
     })
   }
 
-  /** Rejected requests have deleted nothing. All others may have. */
+  /** Records what an admin request may have deleted. Only rejected requests are known to have had no effect. */
   private addAdmin(operation: Operation): void {
     const { asked, outcome, topic, from = -1 } = operation
     if (outcome === 'fail') return

@@ -1,6 +1,9 @@
 import type { TopicPartition, TransactionOutcome, LedgerTransaction } from './operation.ts'
 
-/** The topic with the transfers between accounts, and the one with their copies. Each partition is an account. Other clients ignore them. */
+/**
+ * The topics for transfers between accounts, and for their copies. Each partition is an account. Other clients ignore
+ * these topics.
+ */
 export const TRANSFERS_TOPIC = '__transfers'
 export const COPIES_TOPIC = '__copies'
 
@@ -17,7 +20,7 @@ export interface CommittedValue {
   readonly offset: number
 }
 
-/** A partition as a new `read_committed` consumer finds it at the end. */
+/** A partition's content in the final `read_committed` read. */
 export interface FinalLog extends TopicPartition {
   readonly values: readonly CommittedValue[]
   readonly lastStableOffset: number
@@ -28,9 +31,9 @@ export interface FinalLog extends TopicPartition {
 export class Ledger {
   readonly transactions: LedgerTransaction[] = []
   readonly reads: CommittedRead[] = []
-  /** Empty until everything was read at the end. */
+  /** The result of the final read. Empty until then. */
   finalLogs: readonly FinalLog[] = []
-  /** The offsets that the copying group has committed in the end, by partition; -1 if there is none. */
+  /** The copying group's final committed offset for each partition, or -1 if there is none. */
   copiedUpTo: readonly number[] = []
   /** All transactional ids in use. */
   readonly ids = new Set<string>()
@@ -41,7 +44,7 @@ export class Ledger {
     return transaction
   }
 
-  /** How many transactions had which outcome, for the paths in a report. */
+  /** Counts the transactions by outcome, for the report's coverage of rare paths. */
   pathCounts(): Readonly<Record<string, number>> {
     const count = (outcome: TransactionOutcome): number =>
       this.transactions.filter((one) => one.outcome === outcome && one.writes.length > 0).length
@@ -53,7 +56,7 @@ export class Ledger {
     }
   }
 
-  /** Describes which producer has not committed since then, or returns null if all have. */
+  /** Describes a producer that has not committed since `sinceUs`, or returns null if all have. */
   lagging(sinceUs: number): string | null {
     const behind = new Set(this.ids)
     for (let at = this.transactions.length - 1; at >= 0 && behind.size > 0; at--) {

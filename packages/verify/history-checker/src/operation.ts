@@ -1,21 +1,21 @@
 import { partitionName } from '@millrace/base'
 
 /**
- * What the producer of a transaction knows about its outcome. `open`: it has not sent a commit, so no reader may ever see the records. `unknown`: it has sent one
- * and got no response, so readers see all of them or none.
+ * What a producer knows about its transaction's outcome. `open`: no commit was sent, so the records must be invisible.
+ * `unknown`: the commit got no response, so all records or none may be visible.
  */
 export type TransactionOutcome = 'open' | 'unknown' | 'committed' | 'aborted'
 
 /** A value that was sent in a transaction. */
 export interface TransactionalWrite extends TopicPartition {
   readonly value: string
-  /** -1 until it is acknowledged. */
+  /** The value's offset, or -1 until it is acknowledged. */
   offset: number
 }
 
 export interface LedgerTransaction {
   readonly transactionalId: string
-  /** The client, and how many transactions it had before. */
+  /** The client's name and the number of its earlier transactions. */
   readonly name: string
   readonly invokedUs: number
   outcome: TransactionOutcome
@@ -28,7 +28,7 @@ export interface TopicPartition {
   readonly partition: number
 }
 
-/** The topic and the partition, as in `orders-3`. The topic alone if the partition is negative, which stands for the whole topic. */
+/** Returns a name such as `orders-3`. A negative partition means the whole topic, and gives only the topic name. */
 export function logName({ topic, partition }: TopicPartition): string {
   return partition < 0 ? topic : partitionName({ topic, partition })
 }
@@ -41,10 +41,11 @@ export interface ProducerSequence {
 }
 
 /**
- * `commit` is one partition of an OffsetCommit, and `committed` one of an OffsetFetch. A `claim` is not a request: it marks the time from which a member of a
- * group considers a partition its own; from then on it reads from another position. `expelled` means that a coordinator has removed
- * a member although it had accepted a heartbeat within the session timeout. A `transaction` lasts from its begin to its end, for a whole topic. It is there
- * for display, and checked with the ledger.
+ * The kinds of operations. The less obvious kinds are:
+ * - `commit` and `committed`: one partition of an OffsetCommit or OffsetFetch.
+ * - `claim`: not a request, but the moment at which a group member takes over a partition and changes its position.
+ * - `expelled`: a coordinator removed a member despite a heartbeat within the session timeout.
+ * - `transaction`: spans a transaction on a topic, for display only. The ledger is used to check transactions.
  */
 export type OperationKind =
   | 'send'
@@ -60,16 +61,16 @@ export type OperationKind =
   | 'transaction'
 
 /**
- * An operation of a client. Sends are added to the history when they start, polls and lookups when they have a response. All times come from one monotonic
- * clock. Clients that hide their requests omit what they do not know: it is not checked then.
+ * A client operation. Sends enter the history when they start, polls and lookups when they complete. All times come
+ * from one monotonic clock. Real clients omit the fields that they cannot observe, which skips the related checks.
  */
 export interface Operation {
   readonly client: string
   readonly kind: OperationKind
   readonly invokedUs: number
-  /** Infinity until it has completed. */
+  /** When the operation completed, or Infinity while it is in flight. */
   endedUs: number
-  /** `info`: it is unknown whether the request was executed. */
+  /** The result. `info` means that it is unknown whether the request was executed. */
   outcome: 'ok' | 'fail' | 'info'
   readonly topic: string
   /** -1 if the operation is for a whole topic. */
@@ -81,47 +82,55 @@ export interface Operation {
   readonly from?: number
   error?: number
   /**
-   * Sends: how often the batch may have been appended. Above 1 only after retries without idempotence. Commits: how often the request may have been sent.
-   * A client that may have retried it silently has `Infinity`.
+   * How many times a send may have been appended, or a commit sent. For sends, it exceeds 1 only after non-idempotent
+   * retries. `Infinity` if the client may have retried silently.
    */
   copies?: number
   /**
-   * Sends: the connection, because requests of one connection are appended in order. -1 for a retried send, which has lost its order. Without it the values
-   * may be in several batches.
+   * The connection of a send, used to check the append order. -1 for a retried send, which has no defined order. If
+   * absent, the values may span several batches.
    */
   connection?: number
-  /** Sends and polls in a transaction. Its outcome may be set later. The log of a partition with such sends has gaps. */
+  /**
+   * The transaction of a send or poll. Its outcome may be set later. Transactional sends leave gaps in a partition's
+   * offsets.
+   */
   readonly transaction?: Pick<LedgerTransaction, 'name' | 'outcome'>
-  /** Polls: the client reads only what was committed (`read_committed`). */
+  /** Whether a poll used `read_committed`. */
   readonly committedOnly?: boolean
-  /** Sends of an idempotent producer: the sequence number of the batch. */
+  /** The producer ID, epoch and sequence number of an idempotent send. */
   numbered?: ProducerSequence
-  /** Sends: the timestamp of the records. */
+  /** The timestamp of a send's records. */
   readonly timestampMs?: number
-  /** Polls and lookups: the current leader epoch in the request; -1 for none. */
+  /** The current leader epoch in a poll or lookup request, or -1 for none. */
   readonly epoch?: number
-  /** Polls: from the response; -1 if the version does not have it. */
+  /** The high watermark in a poll's response, or -1 if the API version lacks it. */
   readonly highWatermark?: number
   readonly logStart?: number
-  /** Polls: the client has changed its position, so the poll does not start where the last one ended. */
+  /** Whether the client changed its position before this poll. */
   readonly moved?: boolean
-  /** Polls: by a new client that reads everything at the end. */
+  /** Whether the poll is part of the final read, in which a new client reads everything. */
   readonly final?: boolean
-  /** Lookups: `earliest`, `latest`, `timestamp` or `epoch-end`. Admin requests: `delete-records`, `retention` and others. */
+  /**
+   * What was requested: `earliest`, `latest`, `timestamp` or `epoch-end` for a lookup, and `delete-records`,
+   * `retention` and others for an admin request.
+   */
   readonly asked?: string
-  /** Changes of `min.insync.replicas`: the new value. */
+  /** The new value, if the request changes `min.insync.replicas`. */
   readonly minInSync?: number
   /** The offset that a lookup returned, or the committed offset; -1 for none. The offset of a `commit` is in `from`. */
   readonly answer?: number
   /** The group, and its generation or the member epoch. */
   readonly group?: string
   readonly generation?: number
-  /** Claims: the member. A static member keeps this name after a restart. */
+  /** The member that made a claim. A static member keeps this name after a restart. */
   readonly owner?: string
-  /** The id of the topic in the request. Without it the client has named the topic. */
+  /** The topic ID in the request. Absent if the request used the topic's name. */
   readonly topicId?: string
-  /** Creations of topics: a setting that no other request has, so that it shows which one has created a topic. */
+  /** A unique setting value in a request to create a topic. It reveals which request created the topic. */
   readonly mark?: string
-  /** Sends and commits in a transaction: when the EndTxn response arrived. An offset is in effect from then on. */
+  /**
+   * When the EndTxn response arrived, for a transactional send or commit. A committed offset is in effect from then on.
+   */
   settledUs?: number
 }

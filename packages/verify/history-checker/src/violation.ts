@@ -3,7 +3,7 @@ import type { Operation } from './operation.ts'
 /** A violated invariant. `invariant` names it, so that runs which violate the same one can be compared. */
 export class Violation extends Error {
   readonly invariant: string
-  /** The operations that contradict each other, if clients have noticed it. */
+  /** The conflicting operations, if the violation was visible to clients. */
   readonly operations: readonly Operation[]
 
   constructor(invariant: string, detail: string, operations: readonly Operation[] = []) {

@@ -6,7 +6,7 @@ import type { Operation } from '../src/operation.ts'
 
 type Fields = Partial<Operation>
 
-/** `a@0 b@1` */
+/** Parses values with their offsets, such as `a@0 b@1`. */
 function values(text: string): Operation['values'] {
   return text.split(' ').map((one) => {
     const [value = '', offset = '-1'] = one.split('@')
@@ -14,7 +14,7 @@ function values(text: string): Operation['values'] {
   })
 }
 
-/** An operation as a real client records it. `history` gives it its time. */
+/** Builds an operation as a real client records it. `history` assigns its times. */
 function operation(client: string, kind: Operation['kind'], more: Fields): Operation {
   const times = { invokedUs: Number.NaN, endedUs: Number.NaN }
   return { client, kind, ...times, outcome: 'ok', topic: 'topic', partition: 0, values: [], ...more }
@@ -24,7 +24,7 @@ const send = (client: string, text: string, more: Fields = {}): Operation =>
   operation(client, 'send', { values: values(text), acks: -1, ...more })
 const poll = (client: string, text: string, more: Fields = {}): Operation =>
   operation(client, 'poll', { values: values(text), ...more })
-/** A new client reads everything at the end. */
+/** Builds a poll of the final read. */
 const last = (text: string, more: Fields = {}): Operation => poll('final', text, { final: true, from: 0, ...more })
 const claim = (client: string, generation: number): Operation =>
   operation(client, 'claim', { group: 'group', generation, owner: client })
@@ -38,7 +38,7 @@ const inside = (name: string, outcome: 'committed' | 'aborted' | 'unknown' = 'co
   transaction: { name, outcome },
 })
 
-/** One operation after the other, unless their times say something else. */
+/** Builds a history in which operations run sequentially, unless they have explicit times. */
 function history(operations: readonly Operation[]): readonly Operation[] {
   return operations.map((each, at) => ({
     ...each,
@@ -70,7 +70,7 @@ interface Row {
   readonly anomaly: string
   readonly what: string
   readonly bad: readonly Operation[] | Ledger
-  /** Why a similar history is right. */
+  /** Why the similar, valid history is not an anomaly. */
   readonly but: string
   readonly good: readonly Operation[] | Ledger
 }
@@ -205,7 +205,7 @@ const JEPSEN: readonly Row[] = [
   },
 ]
 
-/** What others check beyond that. */
+/** Further anomalies that other checkers look for. */
 const BEYOND: readonly Row[] = [
   {
     anomaly: 'offset-order',

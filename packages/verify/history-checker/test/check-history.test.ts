@@ -51,7 +51,7 @@ const LOOKUP: Operation = {
   epoch: 3,
 }
 
-/** `a@0 b@1` */
+/** Parses values with their offsets, such as `a@0 b@1`. */
 function values(text: string): Operation['values'] {
   return text.split(' ').map((one) => {
     const [value = '', offset = '-1'] = one.split('@')

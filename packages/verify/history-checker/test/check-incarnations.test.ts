@@ -65,7 +65,7 @@ describe('requests to the controller', () => {
         (one) => one.invariant,
       )
     expect(brokenBy(marked('3', 'info'))).toEqual([])
-    // That request without an answer could have created the topic, but it has another mark.
+    // The unanswered request cannot explain the topic, because it has a different mark.
     expect(brokenBy(marked('3', 'fail'))).toEqual(['unasked-decision'])
   })
 

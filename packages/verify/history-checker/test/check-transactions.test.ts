@@ -11,7 +11,7 @@ function log(partition: number, values: readonly string[], topic = TRANSFERS_TOP
   return { topic, partition, values: placed, lastStableOffset: 9, highWatermark: 9 }
 }
 
-/** One transfer from the first account to the second one, with what is in their logs. */
+/** Builds a ledger with one transfer between two accounts, whose final logs are `first` and `second`. */
 function ledger(outcome: TransactionOutcome, first: readonly string[], second: readonly string[]): Ledger {
   const made = new Ledger()
   const transaction = made.begin('id', 'p:0', 0)

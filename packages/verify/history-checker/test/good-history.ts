@@ -9,7 +9,7 @@ interface Slot {
 
 interface Client {
   readonly name: string
-  /** The time at which its last operation took effect or ended. */
+  /** When the client's last operation took effect or ended. */
   freeUs: number
   /** The next fetch offset by partition. */
   readonly next: number[]
@@ -18,8 +18,8 @@ interface Client {
 }
 
 /**
- * Creates a history as a cluster without faults produces it. Operations of several clients take effect one after the
- * other, each at a time between its begin and its end.
+ * Generates the history of a fault-free cluster. It is linearizable: each operation takes effect at one instant between
+ * its start and end.
  */
 export class GoodHistory {
   readonly operations: Operation[] = []
@@ -56,7 +56,7 @@ export class GoodHistory {
     else this.delete(client, partition)
   }
 
-  /** The begin and end of an operation that takes effect now. */
+  /** Picks start and end times for an operation that takes effect now. */
   private times(client: Client): { invokedUs: number; endedUs: number } {
     this.nowUs = Math.max(this.nowUs + this.draw.between(10, 1_000), client.freeUs + 2)
     const invokedUs = Math.max(client.freeUs + 1, this.nowUs - this.draw.between(0, 3_000))
@@ -181,7 +181,7 @@ export class GoodHistory {
   }
 }
 
-/** Sorts sends by their begin, and all other operations by their end, as in the history of a run. */
+/** The sort key of a real run's history: the end time for polls and lookups, and the start time otherwise. */
 function orderOf({ kind, invokedUs, endedUs }: Operation): number {
   return kind === 'poll' || kind === 'lookup' ? endedUs : invokedUs
 }

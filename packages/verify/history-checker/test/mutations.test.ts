@@ -128,7 +128,7 @@ function isAcknowledged(each: Operation, topic: string, partition: number, offse
   return same && outcome === 'ok' && acks === -1 && values.some((value) => value.offset === offset)
 }
 
-/** Every mutation applies to most of their histories. With other seeds that is left to chance. */
+/** Seeds that always run, because each mutation is known to apply to most of their histories. */
 const FIXED = [0, 1, 2, 3, 4]
 const FIRST = Number(process.env['MILLRACE_SEED'] ?? 0)
 const SEEDS = new Set([...FIXED, ...Array.from({ length: 5 * inject('depth') }, (_, at) => FIRST + at)])

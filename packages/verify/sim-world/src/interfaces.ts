@@ -2,7 +2,7 @@ import type { ByteStreams, Disk, Entry, HardState, IoErrorCode, Peers, RaftStore
 
 /** One run of a node's process, or of a client, from start to exit. Every event belongs to an incarnation, and none runs after the incarnation has ended. */
 export interface Incarnation {
-  /** For output and for the digest: `n2#3` is the third process of node 2. */
+  /** The name used in output and the digest. `n2#3` is the third process of node 2. */
   readonly name: string
   readonly over: boolean
   readonly paused: boolean
@@ -11,9 +11,11 @@ export interface Incarnation {
 }
 
 /**
- * The event queue of a run. Every callback of the outside world is one event. After it run the callbacks that it registered for the end of the turn,
- * then all microtasks. The order of events at the same microsecond is random, except that events with the same `lane` keep the order in which they
- * were posted. The events of a paused incarnation wait until it is resumed.
+ * The event queue of a run. Each timer or I/O callback is one event, followed by its end-of-turn callbacks and then all
+ * microtasks.
+ *
+ * Simultaneous events run in random order, except that events in the same `lane` keep their posting order. A paused
+ * incarnation's events wait until it resumes.
  */
 export interface Schedule {
   readonly nowUs: number
@@ -36,14 +38,17 @@ export interface Schedule {
 export interface NetworkFaults {
   readonly delayMinUs: number
   readonly delayMeanUs: number
-  /** The speed of each link. The default is 125, which is 1 Gbit/s. */
+  /** The bandwidth of each link. The default is 125, which is 1 Gbit/s. */
   readonly bytesPerUs?: number
   /** A message is lost and never retransmitted, which breaks its stream. */
   readonly breakPer10k: number
   /** A message is lost and retransmitted by TCP. It arrives late by `retransmitMeanUs` on average. */
   readonly retransmitPer10k: number
   readonly retransmitMeanUs: number
-  /** After a break the receiver may still get data that was on its way, which the sender may send a second time on another connection. */
+  /**
+   * The chance that in-flight data still arrives after a stream breaks. The sender may also resend it on another
+   * connection.
+   */
   readonly deliverAfterBreakPercent: number
 }
 
@@ -52,17 +57,17 @@ export interface Network {
   faults: NetworkFaults
   peers(host: string, incarnation: Incarnation): Peers
   streams(host: string, incarnation: Incarnation): ByteStreams
-  /** Stops everything from `from` to `to`. Streams stay open and silent until `heal`, or until they time out. */
+  /** Blocks all traffic from `from` to `to`. Streams stay open and silent until `heal`, or until they time out. */
   cut(from: string, to: string): void
   heal(from: string, to: string): void
   healAll(): void
   /** Delays everything that is sent from `from` to `to` until this time. */
   clog(from: string, to: string, untilUs: number): void
-  /** Moves two hosts apart: each direction between them takes half of this time longer. Healing does not undo it. */
+  /** Adds latency between two hosts, half in each direction. Healing does not remove it. */
   addRoundTrip(a: string, b: string, roundTripUs: number): void
   /**
-   * Turns the power of a machine off or on. Turn it off before the incarnations on the machine end. Then its sockets are not closed: the peers receive
-   * nothing more, and new connections are not even refused.
+   * Powers a machine off or on. Power it off before ending its incarnations, so that its sockets go silent instead of
+   * closing, and connection attempts get no response.
    */
   power(host: string, on: boolean): void
   /** Breaks all streams between two hosts at once. */
@@ -73,23 +78,26 @@ export interface Network {
 export interface DiskFaults {
   readonly delayMinUs: number
   readonly delayMeanUs: number
-  /** The call takes a thousand times longer. */
+  /** The rate of calls that take a thousand times longer than usual. */
   readonly slowPer100k: number
   readonly readErrorPer100k: number
   readonly writeErrorPer100k: number
   readonly syncErrorPer100k: number
   readonly fullPer100k: number
-  /** In percent: an unsynced sector, file name or file size survives a power cut. */
+  /** The chance that an unsynced sector, file name or file size survives a power cut. */
   readonly survivesPercent: number
-  /** In percent: an unsynced sector that was lost contains garbage afterwards. */
+  /** The chance that a lost unsynced sector contains garbage afterwards. */
   readonly garbagePercent: number
 }
 
-/** The limits of a disk that serves its requests in order. A request occupies it for the longer of its two costs. */
+/**
+ * The limits of a disk that serves requests in order. A request occupies it for its transfer time or 1/`iops`,
+ * whichever is longer.
+ */
 export interface DiskSpeed {
   readonly bytesPerSecond: number
   readonly iops: number
-  /** The time that each request takes in addition, without occupying the disk. */
+  /** Extra latency per request, during which the disk can serve other requests. */
   readonly latencyUs: number
   /** The size of the page cache for clean pages. Reads of cached and of dirty pages do not reach the disk. */
   readonly cacheBytes: number
@@ -101,18 +109,21 @@ export interface FaultBudget {
   mayDamage(node: number): boolean
   /** Whether calls of this node's disk may fail. After a failed write or sync the node takes the directory out of service, or stops. */
   mayFail(node: number): boolean
-  /** The disk was damaged. Until `recovered` the node is treated as having lost its data. */
+  /** Records that a node's disk was damaged. The node counts as having lost its data until `recovered` is called. */
   damaged(node: number): void
-  /** The disk was replaced by an empty one. */
+  /** Records that a node's disk was replaced by an empty disk. */
   wiped(node: number): void
-  /** Whether the disk was damaged after the last wipe. Its content may differ from what was written to it then. */
+  /** Whether the disk was damaged since its last wipe, and so may not contain what was written. */
   isCorrupt(node: number): boolean
   wipeCount(node: number): number
-  /** The node has all data again: it is in the ISR of all its partitions, its Raft store is complete, and its storage is `intact`. */
+  /**
+   * Records that a node has all data again: it is in all its ISRs, its Raft store is complete, and its storage is
+   * `intact`.
+   */
   recovered(node: number): void
   /** The ids of the nodes that were damaged and have not recovered, in ascending order. */
   readonly damagedNodes: readonly number[]
-  /** The last good copy of something may be lost. Then the cluster must stop rather than serve other data. */
+  /** Whether the last good copy of some data may be lost. The cluster must then stop rather than serve wrong data. */
   readonly expectsHalt: boolean
 }
 
@@ -136,8 +147,8 @@ export interface DiskCopy {
   /** Simulates a file-by-file backup that has taken until now: a random subset of the files is copied again. */
   recopySome(): void
   /**
-   * Replaces the content of the disk, or of that of another machine, with the backup. Can be called once, while no process runs on the machine. Its node
-   * is treated as damaged from then on.
+   * Restores the backup onto its own disk, or onto another machine's. Call it at most once, while the node is stopped.
+   * The node then counts as damaged.
    */
   restore(onto?: SimStorage): void
 }
@@ -145,24 +156,30 @@ export interface DiskCopy {
 /** A persistent fault of a part of a disk, which affects every call. */
 export interface PersistentFault {
   affects(path: string): boolean
-  /** The latency added to each asynchronous call. With `Infinity` it hangs as long as the fault lasts. */
+  /** The latency added to each asynchronous call. `Infinity` makes calls hang until the fault ends. */
   readonly extraUs?: number
   /** Each call of this kind fails with EIO. */
   readonly fails?: 'append' | 'sync'
 }
 
-/** Every read of a file fails, at least half of it is truncated, its first byte is wrong, or it ends with a write whose content was lost. */
+/**
+ * How a file is damaged: all reads fail (`unreadable`), at least half is cut off (`shortened`), the first byte is wrong
+ * (`garbled`), or the last write's content is lost (`torn`).
+ */
 export type Corruption = 'unreadable' | 'shortened' | 'garbled' | 'torn'
 
 /** The disk and the Raft store of one node. They outlive its processes. */
 export interface SimStorage {
   disk(incarnation: Incarnation): Disk
   raftStores(incarnation: Incarnation): RaftStoreFactory
-  /** The process has died. What it wrote is kept by the machine. End its incarnation first, also before a power cut and a wipe. */
+  /**
+   * Simulates a process crash, in which the page cache survives. End the incarnation first, as for `powerCut` and
+   * `wipe`.
+   */
   killed(): void
-  /** The machine has lost its power. A random part of what was not synced is lost. */
+  /** Simulates a power cut, which loses a random part of the unsynced data. */
   powerCut(): void
-  /** The disk is replaced by an empty one. */
+  /** Replaces the disk with an empty disk. */
   wipe(): void
   /**
    * Damages something durable: flips a bit, writes a sector to the wrong place, loses a file, or loses Raft's vote together with its log. Returns a
@@ -178,30 +195,37 @@ export interface SimStorage {
    * empty at first. Null removes the limit.
    */
   setSpeed(speed: DiskSpeed | null, path?: string): void
-  /** Gives the disk a persistent fault until the next call; null for none. */
+  /** Sets the disk's persistent fault, or clears it with null. */
   setPersistentFault(persistentFault: PersistentFault | null): void
-  /** The disk with this directory fails: every call for something in the directory fails with EIO until `repairDirectory`. */
+  /** Fails the disk at `path`. Every call inside that directory returns EIO until `repairDirectory`. */
   failDirectory(path: string): void
-  /** The directory works again, with its old content or empty. `empty` needs a stopped node and the permission of the fault budget. */
+  /**
+   * Repairs a failed directory, with its old content or empty. `empty` requires a stopped node and room in the fault
+   * budget.
+   */
   repairDirectory(path: string, how: 'whole' | 'empty'): void
   /**
-   * Leaves the disk with this directory unmounted: the directory is empty. Returns a function that mounts the disk again, with its old content; what was written
-   * meanwhile is gone then. Both need a stopped node, which is treated as damaged afterwards. Null if there is no such directory, or if something on the machine is
-   * damaged or has failed.
+   * Unmounts the disk at `path`, leaving an empty directory. Returns a function that remounts it, discarding anything
+   * written meanwhile. Both steps need a stopped node, which then counts as damaged.
+   *
+   * Returns null if the directory does not exist, or the machine already has damage or a failed disk.
    */
   unmount(path: string): (() => void) | null
   /** Makes a backup of the whole disk. Null while something on it is damaged or has failed. */
   copy(): DiskCopy | null
-  /** Another program creates a small file, or a copy of the directory `original`. Returns false if the name exists, or the original does not. */
+  /**
+   * Simulates another program that creates a small file, or copies the directory `original`. Returns false if `path`
+   * exists, or `original` does not.
+   */
   addForeign(path: string, original?: string): boolean
-  /** What processes have done to such files, other than reading and moving them. */
+  /** Describes what nodes did to files from `addForeign`, other than reading and moving them. */
   readonly foreignChanges: readonly string[]
-  /** Lets the next call of this kind fail, for a path that contains `within`, as soon as the fault budget allows it. */
+  /** Makes the next such call on a path containing `within` fail, as soon as the fault budget allows. */
   failNext(operation: 'read' | 'append' | 'sync' | 'open', code: IoErrorCode, within?: string): void
   faults: DiskFaults
   /** Reads a file as processes see it, without delay or faults. Returns the number of bytes, or -1 if there is no such file. */
   peek(path: string, at: number, into: Uint8Array): number
-  /** The names of the directories in a directory, as processes see them, without those that have foreign files. */
+  /** Lists a directory's subdirectories as processes see them, except those with foreign files. */
   directories(path: string): readonly string[]
   /** Whether a directory, which must exist, has no entries. */
   isEmpty(path: string): boolean

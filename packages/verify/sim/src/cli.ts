@@ -47,13 +47,13 @@ const { values } = parseArgs({
     cores: { type: 'boolean', default: false },
     write: { type: 'boolean', default: false },
     repeat: { type: 'string' },
-    /** Runs all seeds twice; the former name. */
+    /** A legacy option that runs every seed twice. */
     'check-determinism': { type: 'boolean', default: false },
     help: { type: 'boolean', default: false },
   },
 })
 
-// A reader such as `head` has ended. The run is incomplete, so it has not passed.
+// Exit with a failure if a reader such as `head` closes the pipe, because the run is incomplete.
 process.stdout.on('error', (error: NodeJS.ErrnoException) => {
   if (error.code !== 'EPIPE') throw error
   process.exit(1)
@@ -100,7 +100,7 @@ function parseScenario(text: string | undefined): ScenarioName | undefined {
   return found
 }
 
-/** The names, in lines below each other. */
+/** Formats names for the help text, six per line. */
 function formatList(names: readonly string[]): string {
   return names.map((name, at) => (at > 0 && at % 6 === 0 ? `\n${' '.repeat(24)}` : '') + name).join(', ')
 }

@@ -12,7 +12,7 @@ export interface TestCertificate {
 }
 
 export interface CertificateOptions {
-  /** In the notation of OpenSSL. Default: this machine. */
+  /** The subject alternative names, in OpenSSL's notation. Defaults to the local machine. */
   readonly names?: string
   readonly days?: number
 }
@@ -46,7 +46,7 @@ export class TestCa {
     this.certificate = readFileSync(this.path, 'utf8')
   }
 
-  /** `subject` is in the notation of OpenSSL: /O=Example/CN=node-1. */
+  /** Issues a certificate. `subject` uses OpenSSL's notation, such as `/O=Example/CN=node-1`. */
   issue(subject: string, { names = LOCAL, days = 30 }: CertificateOptions = {}): TestCertificate {
     const path = join(this.directory, `${++this.count}.pem`)
     const [keyPath, certificatePath] = [`${path}.key`, `${path}.crt`]

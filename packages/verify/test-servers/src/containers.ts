@@ -1,4 +1,4 @@
-// Servers as containers, through Testcontainers.
+// Runs the test servers as containers, using Testcontainers.
 import { spawnSync } from 'node:child_process'
 import { findImage } from './images.ts'
 import { SERVER_NAMES, type ServerName, type TestServer } from './test-server.ts'
@@ -6,17 +6,17 @@ import { SERVER_NAMES, type ServerName, type TestServer } from './test-server.ts
 const HOST = '127.0.0.1'
 const START_MS = 180_000
 
-/** Whether an engine runs and has all images, so that no test waits for a download. */
+/** Whether a container engine is running and has all images, so that no test has to wait for a download. */
 export function hasImages(): boolean {
   const names = SERVER_NAMES.map((name) => findImage(name).name)
   return spawnSync('docker', ['image', 'inspect', ...names], { stdio: 'ignore', timeout: 60_000 }).status === 0
 }
 
 export async function startContainer(name: ServerName, port: number): Promise<TestServer> {
-  // Loaded here, because many tests import this package only for its certificates.
+  // Import lazily, because many tests use this package only for its certificates.
   const { GenericContainer, getContainerRuntimeClient, Wait } = await import('testcontainers')
   const image = findImage(name)
-  // Testcontainers publishes ports on all interfaces, and has no option to choose one.
+  // Bind to loopback by hand: Testcontainers publishes ports on all interfaces and has no option to change that.
   class LoopbackContainer extends GenericContainer {
     protected override async beforeContainerCreated(): Promise<void> {
       this.hostConfig.PortBindings = { [`${image.port}/tcp`]: [{ HostIp: HOST, HostPort: String(port) }] }

@@ -1,4 +1,4 @@
-// How to run the official image of each server, with the settings that its script has.
+// Describes how to run each server's official image, with the same settings as its start script.
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type ServerName, SERVERS_DIRECTORY } from './test-server.ts'
@@ -12,7 +12,7 @@ export interface Image {
   readonly files?: readonly { readonly source: string; readonly target: string }[]
   /** A shell command that succeeds once clients are served. It must use TCP: while a database initializes, it listens on a Unix socket. */
   readonly probe: string
-  /** The settings of the server beside `HOST` and `PORT`. */
+  /** Returns the connection settings other than `HOST` and `PORT`. */
   readonly settings: (address: string) => Readonly<Record<string, string>>
 }
 
@@ -82,7 +82,7 @@ const IMAGES: Readonly<Record<ServerName, () => Omit<Image, 'name'>>> = {
   }),
 }
 
-/** The names are in a file of their own, because `scripts/setup/servers` pulls them. */
+/** Looks up a server's image. The names are in `images.txt`, so that `scripts/setup/servers` can pull them. */
 export function findImage(server: ServerName): Image {
   const line = readLines('images.txt').find((one) => one.startsWith(`${server} `)) ?? ''
   return { name: line.slice(server.length + 1), ...IMAGES[server]() }

@@ -1,4 +1,4 @@
-// Servers as processes of this machine. servers/lifecycle.sh describes the commands of the scripts that start them.
+// Runs the test servers as local processes. See servers/lifecycle.sh for the commands of their scripts.
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync } from 'node:fs'
@@ -8,14 +8,14 @@ import { join, resolve } from 'node:path'
 import { promisify } from 'node:util'
 import { SERVER_NAMES, type ServerName, SERVERS_DIRECTORY, type TestServer } from './test-server.ts'
 
-/** Where `npm run setup` installs what tests need. */
+/** The directory in which `npm run setup` installs test dependencies. */
 export const TEST_CACHE = join(process.env['XDG_CACHE_HOME'] || join(homedir(), '.cache'), 'millrace-tests')
 
 const SCRIPTS = resolve(process.env['TEST_SERVERS'] || SERVERS_DIRECTORY)
 
 const run = promisify(execFile)
 
-/** Scripts in a user-supplied directory are assumed to have their servers installed. */
+/** Whether the local servers are installed. If the user supplies the scripts, their servers are assumed to be. */
 export function hasScriptedServers(): boolean {
   if (SCRIPTS !== SERVERS_DIRECTORY) return existsSync(join(SCRIPTS, 'postgres'))
   return SERVER_NAMES.every((name) => existsSync(join(TEST_CACHE, 'servers', name, 'release')))
@@ -34,7 +34,10 @@ export async function startScripted(name: ServerName, port: number): Promise<Tes
   return { settings: parseSettings(lines), kill, start: async () => void (await up()), [Symbol.asyncDispose]: dispose }
 }
 
-/** Starts a process that kills the server and deletes its directory when its stdin closes: through the returned function, or because this process has died. */
+/**
+ * Starts a watchdog that kills the server and deletes its directory. It acts when its stdin closes, which happens when
+ * the returned function is called or this process dies.
+ */
 function startReaper(script: string, directory: string): () => Promise<void> {
   const args = ['-c', 'read -r _; "$0" kill "$1" && rm -rf "$1"', script, directory]
   const reaper = spawn('sh', args, { detached: true, stdio: ['pipe', 'ignore', 'ignore'] })

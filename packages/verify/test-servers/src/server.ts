@@ -20,7 +20,7 @@ export const WITHOUT_SERVERS =
 /** Starts a server without data, and resolves when it serves clients. Throws if `HAS_SERVERS` is false. */
 export async function startServer(name: ServerName): Promise<TestServer> {
   if (start === null) throw new Error(WITHOUT_SERVERS)
-  // Reserved, so that no other test takes it while the server is killed.
+  // Reserve the port, so that no other test takes it while the server is down.
   const [port = 0] = await freePorts(1)
   return start(name, port)
 }

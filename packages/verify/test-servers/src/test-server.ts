@@ -9,12 +9,12 @@ export const SERVERS_DIRECTORY = join(import.meta.dirname, '..', 'servers')
 
 /** A real database or service on a free port of this machine, with an empty data directory. */
 export interface TestServer {
-  /** How to connect, such as `URL`, or `HOST`, `PORT`, `USER`, `PASSWORD` and `DATABASE`. */
+  /** The connection settings, such as `URL`, or `HOST`, `PORT`, `USER`, `PASSWORD` and `DATABASE`. */
   readonly settings: Readonly<Record<string, string>>
-  /** Kills it with SIGKILL. */
+  /** Kills the server with SIGKILL. */
   kill(): Promise<void>
-  /** Starts it again with its data, on the same port. */
+  /** Restarts the server with the same data and port. */
   start(): Promise<void>
-  /** Stops it and deletes its data. */
+  /** Stops the server and deletes its data. */
   [Symbol.asyncDispose](): Promise<void>
 }

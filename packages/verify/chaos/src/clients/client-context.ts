@@ -4,9 +4,9 @@ import type { Client } from '@millrace/client'
 import type { Recorder } from './recorder.ts'
 import type { Names } from './topics.ts'
 
-/** What every client of a run gets. */
+/** The context passed to each client of a chaos run. */
 export interface ClientContext {
-  /** The client in the history. */
+  /** The client's name in the history. */
   readonly name: string
   readonly recorder: Recorder
   readonly names: Names

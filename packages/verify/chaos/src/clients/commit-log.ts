@@ -12,8 +12,8 @@ interface Committing {
 }
 
 /**
- * Adds the offset commits of group members to the history. The client publishes what it actually sent: the offsets of all partitions assigned to the member.
- * The asynchronous context identifies the member.
+ * Records the offset commits of group members in the history. It uses the offsets that the client reports having sent,
+ * which cover all assigned partitions. `AsyncLocalStorage` identifies the member.
  */
 export class CommitLog implements Disposable {
   private readonly committing = new AsyncLocalStorage<Committing>()
@@ -22,7 +22,7 @@ export class CommitLog implements Disposable {
     subscribe(CHANNEL, this.published)
   }
 
-  /** Runs a function that commits offsets. */
+  /** Runs `commit`, and attributes the commits that it sends to this member. */
   async follow(context: ClientContext, group: string, commit: () => Promise<void>): Promise<void> {
     await this.committing.run({ context, group, invokedUs: context.recorder.nowUs() }, commit)
   }
@@ -39,10 +39,10 @@ export class CommitLog implements Disposable {
     const { offsets, error } = message as CommitEvent
     for (const { topic, partition, offset: from } of offsets) {
       const topicPartition = { topic: names.plain(topic), partition }
-      // The client may have retried the request.
+      // Allow any number of copies, because the client may have retried the request.
       const more = { values: [], group, from, invokedUs, copies: Number.POSITIVE_INFINITY }
       const operation = recorder.begin({ client, kind: 'commit', ...topicPartition, ...more })
-      // The error may be that of another partition, or of a retried request, so the outcome is unknown.
+      // After an error the outcome is unknown, because the error may belong to another partition or to a retry.
       recorder.end(operation, error === null ? 'ok' : 'info')
     }
   }

@@ -4,13 +4,13 @@ import { CLOSE, type ClientContext, untilStopped } from './client-context.ts'
 import { begin, runInLedger, send, transactional } from './transfers.ts'
 import { decodeValue } from './values.ts'
 
-/** The group of all copiers. */
+/** The consumer group that the copiers share. */
 export const COPIERS = 'copiers'
 /** The mean time between restarts of a copier. */
 const LIFETIME_MS = 60_000
 
 /**
- * Copies committed transfers into another topic as a member of a group, and commits its offsets in the same transactions. So the copy has each of them once.
+ * Copies committed transfers to another topic exactly once, by committing the group's offsets in the same transactions.
  */
 export async function copy(context: ClientContext): Promise<void> {
   const { names, draw, signal } = context
@@ -33,7 +33,8 @@ export async function copy(context: ClientContext): Promise<void> {
         })
       }
     } finally {
-      // After an error this client knows neither the outcome of its transaction nor the committed offsets. A new one fetches them.
+      // Start over with a new client. After an error, this client knows neither its transaction's outcome nor the
+      // committed offsets.
       await client.close(CLOSE)
     }
   })

@@ -11,15 +11,18 @@ import type { NamedValue } from './values.ts'
 const RETRY_MS = 250
 const OPEN_STATES = ['Ongoing', 'PrepareCommit', 'PrepareAbort']
 
-/** The cluster was healed, but something could not be read in time. */
+/** Thrown if the final read times out although all faults were healed. */
 export class UnreadableError extends Error {}
 
-/** A coordinator responds once a transaction is decided and writes its markers afterwards, so a short delay is not an error. */
+/**
+ * Signals that a transaction is still open. This is normal for a moment, because markers are written after the
+ * coordinator responds.
+ */
 class StillOpen extends Error {}
 
 /**
- * Reads everything from the log start on as new clients. Until the signal of the role is aborted it retries failed reads, then it rejects with
- * {@link UnreadableError}. What was read until then is in the history.
+ * Reads all topics from the log start with new clients. Retries until the context's signal is aborted, and then rejects
+ * with {@link UnreadableError}. Partial results stay in the history.
  */
 export async function readEverything(context: ClientContext, groups: readonly string[]): Promise<void> {
   const client = context.connect()
@@ -45,7 +48,7 @@ async function retry<T>(context: ClientContext, what: string, step: () => Promis
     try {
       return await step()
     } catch (error) {
-      // The timeout itself is not the cause to report.
+      // On timeout, keep the previous error as the cause.
       if (context.signal.aborted) break
       last = error as Error
       if (!(error instanceof StillOpen)) context.recorder.reportError(context.name, error)
@@ -109,7 +112,9 @@ function acknowledgedEnds({ recorder }: ClientContext): ReadonlyMap<string, numb
   return ends
 }
 
-/** Reads the committed transfers and copies once no transaction is open, and then the offsets of the copiers, which no transaction can change any more. */
+/**
+ * Waits until no transaction is open, then reads the committed transfers, their copies and the copiers' final offsets.
+ */
 async function readLedger(context: ClientContext, client: Client): Promise<void> {
   const { names, recorder } = context
   const { ledger } = recorder

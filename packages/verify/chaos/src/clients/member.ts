@@ -67,7 +67,7 @@ interface Rebalance {
   readonly event: RebalanceEvent
 }
 
-/** From now on the member considers the partitions its own. It reads them from the committed offset on. */
+/** Records in the history that the member now owns these partitions, and reads them from the committed offsets. */
 function claim({ recorder, names, name: client }: ClientContext, { group, ranges, event }: Rebalance): void {
   const nowUs = recorder.nowUs()
   for (const { topic, partition } of event.assigned) {

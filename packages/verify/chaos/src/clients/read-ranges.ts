@@ -20,7 +20,7 @@ export class ReadRanges {
   private readonly open = new Map<string, ReadRange>()
   private readonly positions = new Map<string, number>()
 
-  /** `keep` gets each range when it is complete. */
+  /** `keep` is called with each completed range. */
   constructor(nowUs: () => number, keep: (range: ReadRange) => void) {
     this.nowUs = nowUs
     this.keep = keep
@@ -31,7 +31,7 @@ export class ReadRanges {
     return this.positions.get(logName(topicPartition)) ?? null
   }
 
-  /** The client resumes at another offset, or at an unknown one. */
+  /** Records that the client's position has jumped to `to`, or to an unknown offset if it is null. */
   moved(topicPartition: TopicPartition, to: number | null = null): void {
     const name = logName(topicPartition)
     this.close(name)

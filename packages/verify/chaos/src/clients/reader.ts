@@ -9,7 +9,7 @@ import { decodeValue, type NamedValue } from './values.ts'
 /** The mean time until a reader connects as a new client. */
 const LIFETIME_MS = 60_000
 
-/** Follows all partitions without transactions. */
+/** Continuously reads the non-transactional topics. */
 export async function followWrites(context: ClientContext): Promise<void> {
   const ranges = recordPolls(context.recorder, context.name)
   await follow(context, { ranges, partitions: allPartitions(WRITES_TOPIC, QUICK_TOPIC), committedOnly: false })

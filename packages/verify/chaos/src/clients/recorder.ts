@@ -9,7 +9,7 @@ export interface ClientError {
   readonly message: string
 }
 
-/** Receives what all clients of a run do and see. */
+/** Records the operations, transactions and errors of all clients of a run. */
 export class Recorder {
   readonly history: Operation[] = []
   readonly ledger = new Ledger()
@@ -31,12 +31,12 @@ export class Recorder {
     return this.successes
   }
 
-  /** Aborted, with the error as its reason, when a client lacks an ACL. A run without that client would prove too little. */
+  /** Aborted with the error if a client lacks an ACL, because the run would prove too little without that client. */
   get denied(): AbortSignal {
     return this.denial.signal
   }
 
-  /** Adds an operation that begins now. `end` must follow. */
+  /** Records the start of an operation. The caller must call `end` later. */
   begin(operation: Pick<Operation, 'client' | 'kind' | 'values'> & TopicPartition & Partial<Operation>): Operation {
     const begun: Operation = {
       invokedUs: this.nowUs(),
@@ -65,7 +65,7 @@ export class Recorder {
     this.successes++
   }
 
-  /** Reports an error, unless the client had the same one before. */
+  /** Reports an error, once per client and distinct error. */
   reportError(client: string, error: unknown): void {
     const denial = findAuthorizationError(error)
     if (denial !== null) this.denial.abort(denial)

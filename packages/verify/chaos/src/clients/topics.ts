@@ -1,9 +1,9 @@
 import type { Client, NewTopic } from '@millrace/client'
 import { COPIES_TOPIC, type TopicPartition, TRANSFERS_TOPIC } from '@millrace/history-checker'
 
-/** Records that all in-sync replicas acknowledge. */
+/** The topic that is written with acks=all. */
 export const WRITES_TOPIC = 'writes'
-/** Records that only the leader acknowledges. They may be lost until a client has read them. */
+/** The topic that is written with acks=1. A record there may legitimately be lost unless a client has read it. */
 export const QUICK_TOPIC = 'quick'
 
 const PARTITIONS: Readonly<Record<string, number>> = {
@@ -31,14 +31,13 @@ export class Names {
   }
 }
 
-/** All partitions of these topics. */
 export function allPartitions(...topics: readonly string[]): readonly TopicPartition[] {
   return topics.flatMap((topic) =>
     Array.from({ length: PARTITIONS[topic] ?? 0 }, (_, partition) => ({ topic, partition })),
   )
 }
 
-/** Creates the topics. With three replicas one node may fail. */
+/** Creates the topics. A replication factor of three tolerates one failed node. */
 export async function createTopics({ admin }: Client, names: Names): Promise<void> {
   const { brokers } = await admin.describeCluster()
   const replicationFactor = Math.min(MAX_REPLICAS, brokers.length)

@@ -17,7 +17,7 @@ export const TRANSACTION_MS = 10_000
 /** Thrown inside a transaction to abort it. */
 class Aborted extends Error {}
 
-/** Writes transfers between accounts, each in a transaction: the amounts add up to 0. */
+/** Writes transfers between accounts. Each transfer is one transaction whose amounts add up to 0. */
 export async function transfer(context: ClientContext): Promise<void> {
   const client = context.connect()
   const producer = client.producer(transactional(context))
@@ -32,7 +32,10 @@ export async function transfer(context: ClientContext): Promise<void> {
   await client.close(CLOSE)
 }
 
-/** The options of a transactional producer. Its transactional id is that of the role, even after a restart. */
+/**
+ * Returns a transactional producer's options. The transactional ID comes from the client's name, so it survives
+ * restarts.
+ */
 export function transactional({ names, name }: ClientContext) {
   return {
     transactionalId: names.real(name),
@@ -42,7 +45,7 @@ export function transactional({ names, name }: ClientContext) {
   }
 }
 
-/** Begins the next transaction of the role in the ledger. */
+/** Records the start of the client's next transaction in the ledger. */
 export function begin({ recorder, name }: ClientContext, count: number): LedgerTransaction {
   return recorder.ledger.begin(name, `${name}:${count}`, recorder.nowUs())
 }
@@ -50,7 +53,7 @@ export function begin({ recorder, name }: ClientContext, count: number): LedgerT
 interface Running {
   readonly producer: Producer
   readonly transaction: LedgerTransaction
-  /** Where it writes. */
+  /** The topic that the transaction writes to. */
   readonly topic: string
 }
 
@@ -75,7 +78,7 @@ export async function runInLedger(
   }
 }
 
-/** The outcome is unknown only if the error indicates that. */
+/** A failed transaction counts as aborted, unless the error says that it may have committed. */
 function toOutcome(error: unknown): TransactionOutcome {
   return (error as { readonly maybeCommitted?: boolean }).maybeCommitted === true ? 'unknown' : 'aborted'
 }
@@ -101,7 +104,7 @@ export async function send(
   writes.forEach((write, at) => (write.offset = sent[at]?.offset ?? -1))
 }
 
-/** Takes amounts from some accounts and gives them to another one. */
+/** Generates a transfer from some random accounts to another account. */
 function draw({ draw: random }: ClientContext, name: string): readonly TransactionalWrite[] {
   const accounts = allPartitions(TRANSFERS_TOPIC)
   const taken = Array.from({ length: random.between(1, 3) }, () => -random.between(1, 9))

@@ -6,7 +6,7 @@ export const DAMAGED = '!damaged'
 
 /** The largest padding of an ordinary value. */
 export const MAX_PADDING = 1152
-/** The padding of a value that makes its append skip the journal. */
+/** Enough padding to make an append so large that it bypasses the journal. */
 export const LARGE_PADDING = LIMITS.largeAppendBytes
 const PADDING = ''.padEnd(LARGE_PADDING, 'abcdefghijklmnopqrstuvwxyz0123456789')
 
@@ -36,11 +36,13 @@ function checksum(name: string, rest: string): string {
   return crc32(`${name} ${rest}`).toString(36)
 }
 
-/** The values that the writers have sent. A record that is read shares its value string with them, so that a long run fits into memory. */
+/**
+ * The values that the writers have sent. Reads reuse these strings, so that the history of a long run fits in memory.
+ */
 export class SentValues {
   private readonly byWriter = new Map<string, NamedValue[]>()
 
-  /** Names the next values of a writer. */
+  /** Generates unique names for a writer's next values. */
   next(writer: string, count: number): NamedValue[] {
     let all = this.byWriter.get(writer)
     if (all === undefined) this.byWriter.set(writer, (all = []))
@@ -50,7 +52,7 @@ export class SentValues {
     return values
   }
 
-  /** A value that was read at an offset. */
+  /** Returns the history entry for a value that was read at `offset`. */
   found(name: string, offset: number): NamedValue {
     const mark = name.lastIndexOf(':')
     const sent = this.byWriter.get(name.slice(0, mark))?.[Number(name.slice(mark + 1))]

@@ -25,9 +25,9 @@ export interface WorkloadOptions {
   readonly seed: number
   /** Microseconds since the start of the run. */
   readonly nowUs: () => number
-  /** The names of all topics, groups and transactional ids begin with it. Default `chaos-`. */
+  /** The prefix of all topic names, group names and transactional IDs. Default `chaos-`. */
   readonly prefix?: string
-  /** Deletes the topics and groups in `close`. */
+  /** Whether `close` deletes the topics and groups. */
   readonly deletesAll?: boolean
   /** Called with the errors that clients get. The clients continue. */
   readonly onClientError?: (reportError: ClientError) => void

@@ -7,22 +7,25 @@ import { encodeValue, LARGE_PADDING, MAX_PADDING } from './values.ts'
 const MAX_RECORDS = 4
 /** The mean pause between two batches for one partition. */
 const PAUSE_MS = 150
-/** The same for large batches. They add some 300 MB to each node in an hour. */
+/** The mean pause between large batches. They add about 300 MB per node per hour. */
 const LARGE_PAUSE_MS = 10_000
 /** The delivery timeout. The outcome of a batch that exceeds it is unknown. */
 const DELIVERY_MS = 15_000
 const REQUEST_MS = 5_000
-/** Without idempotence each retry may write the batch once more. This is more than the retries within the delivery timeout. */
+/**
+ * An upper bound on the duplicates of a non-idempotent batch. It exceeds the number of retries that fit into the
+ * delivery timeout.
+ */
 const MAX_COPIES = 1_000
 
 export interface WriterOptions {
   readonly topic: string
   readonly acks: 'all' | 1
-  /** Each batch is so large that nodes sync it in its segment instead of their journal. */
+  /** Whether to write batches so large that nodes bypass the journal and sync the segment. */
   readonly isLarge?: boolean
 }
 
-/** Writes batches to all partitions of a topic, one after the other in each. So a partition without a leader does not stop the others. */
+/** Writes batches with a separate loop for each partition, so that a leaderless partition does not stall the others. */
 export async function write(context: ClientContext, { topic, acks, isLarge = false }: WriterOptions): Promise<void> {
   const client = context.connect()
   const producer = client.producer({ acks, lingerMs: 0, deliveryTimeoutMs: DELIVERY_MS, requestTimeoutMs: REQUEST_MS })
@@ -57,7 +60,8 @@ async function writeBatch(context: ClientContext, producer: Producer, batch: Bat
   try {
     const sent = await producer.sendAll(records)
     values.forEach((value, at) => (value.offset = sent[at]?.offset ?? -1))
-    // A broker that detects a duplicate batch may no longer know its offsets.
+    // Record an unknown outcome if offsets are missing. A broker that detects a duplicate batch may no longer know
+    // them.
     recorder.end(operation, values.every(({ offset }) => offset >= 0) ? 'ok' : 'info')
   } catch (error) {
     recorder.end(operation, toOutcome(error))

@@ -37,7 +37,7 @@ function shiftDates(file: string): void {
 export class NodeClock {
   /** The files that the node needs, in `directory`. */
   static readonly FILES = ['clock.mjs', 'clock-shift-ms'] as const
-  /** For NODE_OPTIONS of the node. */
+  /** The NODE_OPTIONS entry that preloads this clock. */
   readonly option: string
   private readonly file: string
   private shiftMs = 0

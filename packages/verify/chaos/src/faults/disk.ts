@@ -6,10 +6,12 @@ import { Throttle, whyNoThrottle } from './throttle.ts'
 
 /** The image is a sparse file, so only written blocks take space. */
 const DISK_BYTES = 4 * 1024 ** 3
-/** The file system needs some blocks for the ballast itself. */
+/** The space left free when filling the disk, for the file system's own blocks for the filler file. */
 const SPARE_BYTES = 1024 ** 2
 
-/** Shuts an ext4 file system down as it is (EXT4_IOC_SHUTDOWN without a flush): what was not synced is never written. */
+/**
+ * A Python script that shuts down an ext4 file system without flushing (EXT4_IOC_SHUTDOWN), so unsynced data is lost.
+ */
 const SHUT_DOWN = `import fcntl, os, struct, sys
 fcntl.ioctl(os.open(sys.argv[1], os.O_RDONLY), 0x8004587D, struct.pack('I', 2))`
 
@@ -17,10 +19,10 @@ fcntl.ioctl(os.open(sys.argv[1], os.O_RDONLY), 0x8004587D, struct.pack('I', 2))`
 export class ImageDisk {
   private readonly image: string
   private readonly directory: string
-  /** Faults may begin and end at the same time. */
+  /** Serializes changes, because faults may begin and end concurrently. */
   private readonly changes = new SerialQueue()
   private mounted = false
-  /** Ends the hang; null while the disk responds. */
+  /** A function that ends the current hang, or null if the disk is not hanging. */
   private release: (() => unknown) | null = null
 
   /** `image` is the path of the file, `directory` where it is mounted. */
@@ -40,26 +42,26 @@ export class ImageDisk {
   /** Fills the disk, or frees the space again. */
   fill(full: boolean): Promise<void> {
     return this.changes.run(async () => {
-      // Otherwise the disk of this machine would be filled.
+      // Without the mount, this would fill the host's own disk.
       assert(this.mounted, `${this.directory} is not mounted`)
       const ballast = join(this.directory, 'ballast')
       rmSync(ballast, { force: true })
       if (!full) return
       const free = (): number => statfsSync(this.directory).bavail * statfsSync(this.directory).bsize
       await run(['fallocate', '--length', String(free() - SPARE_BYTES), ballast]).catch((error: unknown) => {
-        // The node may have taken the spare space meanwhile. Then the ballast is shorter, and the disk is full all the same.
+        // Ignore the error if the disk is full anyway. The node may have used up the spare space meanwhile.
         if (free() > SPARE_BYTES) throw error
       })
     })
   }
 
   /**
-   * Blocks the I/O of the process. Where the kernel can throttle it, only what has to reach the disk waits, as with a network volume that is stuck. Elsewhere
-   * the file system is frozen, as for a snapshot, so that writes to the page cache wait, too.
+   * Blocks the process's disk I/O. If the kernel can throttle it, only I/O that reaches the disk blocks, like a stuck
+   * network volume. Otherwise the file system is frozen, which also blocks writes to the page cache.
    */
   hang(pid: number): Promise<void> {
     return this.changes.run(async () => {
-      // Otherwise the disk of this machine would hang.
+      // Without the mount, this would hang the host's own disk.
       assert(this.mounted, `${this.directory} is not mounted`)
       if (this.release !== null) return
       if (whyNoThrottle() === null) {
@@ -72,14 +74,17 @@ export class ImageDisk {
     })
   }
 
-  /** Ends a hang. It does not wait for other changes, because a power cut waits for the process to exit. */
+  /** Ends a hang. Bypasses the queue of changes, where a power cut may be waiting for the hung process to exit. */
   async resume(): Promise<void> {
     const { release } = this
     this.release = null
     await release?.()
   }
 
-  /** Loses what was not synced. `kill` kills the process that uses the disk. Afterwards the file system is mounted again, which replays its journal. */
+  /**
+   * Simulates a power cut, losing unsynced data. Calls `kill` to end the process, then remounts the file system, which
+   * replays its journal.
+   */
   cutPower(kill: () => Promise<void>): Promise<void> {
     return this.changes.run(async () => {
       await run(['python3', '-c', SHUT_DOWN, this.directory])
@@ -103,7 +108,7 @@ export function unmountImages(chosen: (name: string) => boolean, { remove }: { r
     if (image === null || !chosen(basename(image))) continue
     // A frozen file system would block its processes forever.
     for (const directory of findMountPoints(device)) tryRunSync(['fsfreeze', '--unfreeze', directory])
-    // A process that was just killed may still have files open. The kernel then detaches the disk a moment later.
+    // Unmount lazily, because a process that was just killed may still have files open.
     tryRunSync(['umount', '--lazy', `/dev/${device}`])
     if (remove) rmSync(image, { force: true })
   }

@@ -1,5 +1,6 @@
-// A network for the nodes: each has its own network namespace, with a veth pair to a router, which is a namespace too. So does the host, where the
-// clients run. Packet loss and delay between two nodes never affect clients, and each direction of a link can fail separately.
+// Each node has its own network namespace, connected by a veth pair to a router namespace. The host, where the clients
+// run, has its own pair. So faults between nodes never affect clients, and each direction of a link can fail
+// separately.
 import { MillraceError } from '@millrace/base'
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
@@ -16,8 +17,8 @@ const ROUTER = 254
 const BETWEEN_NODES = '100'
 
 /**
- * Creates the network device `late`, which returns each packet after a number of milliseconds. Not every kernel has `netem`, and this needs only a TUN
- * device. The device disappears with this program, which exits when its stdin is closed.
+ * A Python script that delays packets through a TUN device named `late`, because not every kernel has `netem`. Closing
+ * its stdin ends the script and removes the device.
  */
 const DELAY = `import collections, fcntl, os, select, struct, sys, time
 tun = os.open('/dev/net/tun', os.O_RDWR)
@@ -41,7 +42,7 @@ function enter(namespace: string): readonly string[] {
 export class Network {
   readonly name: string
   private readonly subnet: string
-  /** Faults may begin and end at the same time. */
+  /** Serializes changes, because faults may begin and end concurrently. */
   private readonly changes = new SerialQueue()
   private delay: ChildProcess | null = null
 
@@ -63,7 +64,6 @@ export class Network {
     return network
   }
 
-  /** The address of a node. */
   address(id: number): string {
     return `${this.subnet}.${id}`
   }
@@ -94,7 +94,7 @@ export class Network {
     this.delay = null
     if (delayMs === 0) return
     const [program, ...args] = [...enter(`${this.name}-router`), 'python3', '-c', DELAY, String(delayMs)]
-    // Its own process group, so that Ctrl-C reaches only this process.
+    // Detach the child into its own process group, so that Ctrl-C does not reach it.
     const child = spawn(program, args, { stdio: ['pipe', 'pipe', 'inherit'], detached: true })
     this.delay = child
     const started = once(child.stdout, 'data').then(() => true)
@@ -109,7 +109,7 @@ export class Network {
 
   private async createRouter(): Promise<void> {
     const { subnet } = this
-    // The device on this machine. Its name is as unique as the network.
+    // The host's end of the veth pair, named after the subnet to be unique.
     const device = `millrace-${subnet.split('.')[2]}`
     const nodes = `${subnet}.0/25`
     await run(['ip', 'link', 'add', device, 'type', 'veth', 'peer', 'name', 'host', 'netns', `${this.name}-router`])
@@ -151,7 +151,7 @@ export class Network {
 
 /** Kills all processes in the selected namespaces and deletes the namespaces, along with their veth pairs. */
 export function removeNamespaces(chosen: (name: string) => boolean): void {
-  // The directory is created with the first namespace.
+  // The directory does not exist until the first namespace is created.
   const names = existsSync(NAMESPACES) ? readdirSync(NAMESPACES).filter(chosen) : []
   for (const name of names) {
     const { stdout } = spawnSync('ip', ['netns', 'pids', name], { encoding: 'utf8' })

@@ -7,12 +7,12 @@ const GROUPS = '/sys/fs/cgroup/blkio'
 const WRITES = 'blkio.throttle.write_iops_device'
 const BYTES = ['blkio.throttle.write_bps_device', 'blkio.throttle.read_bps_device']
 
-/** A control group for all threads of a process. The page cache still serves I/O; only what has to reach the disk waits. */
+/** Throttles a process's disk I/O with a cgroup. I/O that the page cache can serve is not affected. */
 export class Throttle {
   private readonly group: string
   private readonly device: string
 
-  /** Applies to the disk that contains `directory`. */
+  /** Throttles the disk that contains `directory`. */
   constructor(pid: number, directory: string, name = `${newRunName()}-throttle`) {
     const { dev } = statSync(directory)
     this.device = `${(dev >> 8) & 0xfff}:${(dev & 0xff) | ((dev >> 12) & 0xfff00)}`
@@ -25,7 +25,7 @@ export class Throttle {
     writeFileSync(join(this.group, WRITES), `${this.device} ${writesPerSecond}`)
   }
 
-  /** No read or write completes before `lift`, and a process that waits for one cannot even be killed. */
+  /** Blocks all disk I/O until `lift`. A process that is waiting for I/O cannot even be killed. */
   hang(): void {
     for (const file of BYTES) writeFileSync(join(this.group, file), `${this.device} 2`)
   }
@@ -59,7 +59,8 @@ export function removeThrottles(chosen: (name: string) => boolean): void {
       for (const pid of readLines(join(group, 'cgroup.procs'))) writeFileSync(join(GROUPS, 'cgroup.procs'), pid)
       rmdirSync(group)
     } catch {
-      // An exiting process cannot be moved. Its group has no limits, and a later run removes it.
+      // An exiting process cannot be moved out of its cgroup. The limits are already lifted, and a later run removes
+      // the cgroup.
     }
   }
 }

@@ -8,7 +8,7 @@ export function run(command: readonly string[], input = ''): Promise<string> {
     const child = execFile(program, args, { encoding: 'utf8', maxBuffer: 64 << 20 }, (error, out, errors) =>
       error === null ? resolve(out) : reject(failed(command, errors.trim() || error.message)),
     )
-    // A program that does not read its input closes it early. Its exit code indicates whether that is an error.
+    // Ignore write errors: a program may close its stdin early. The exit code shows whether it failed.
     child.stdin?.on('error', () => {})
     child.stdin?.end(input)
   })
@@ -20,7 +20,7 @@ export function tryRunSync(command: readonly string[]): boolean {
   return spawnSync(program, args, { stdio: 'ignore' }).status === 0
 }
 
-/** Runs tasks one after the other. A failed one does not stop the next. */
+/** Runs tasks one at a time, and continues after a failure. */
 export class SerialQueue {
   private last: Promise<void> = Promise.resolve()
 

@@ -1,5 +1,5 @@
-// Each node has two containers: one owns the network, and therefore its address, ports and firewall rules, and lives as long as the environment. The other runs
-// Millrace in that network, and can be killed.
+// Each node has two containers. One holds the network (address, ports and firewall rules) for the whole run. The other
+// runs Millrace in that network, and can be killed.
 import { MillraceError } from '@millrace/base'
 import { freePorts } from '@millrace/testing'
 import { spawnSync } from 'node:child_process'
@@ -23,7 +23,7 @@ import { isLeftover, newRunName } from './run-name.ts'
 
 const DATA = '/var/lib/millrace'
 const CONFIG = '/etc/millrace'
-/** Several machines may use one engine. */
+/** The label includes the host name, because several machines may share a container engine. */
 const LABEL = `millrace.chaos=${hostname()}`
 
 const IN_VOLUME = 'the files are in a volume of the container engine'
@@ -94,7 +94,10 @@ class ContainerNode extends ProcessNode {
     })
   }
 
-  /** The engine accepts connections to a published port even while nothing listens in the container. */
+  /**
+   * Probes over HTTP, because the engine accepts connections to a published port even if nothing listens in the
+   * container.
+   */
   protected override accepts(): Promise<boolean> {
     return fetch(`http://${this.address.host}:${this.address.httpPort}/livez`).then(
       ({ ok }) => ok,
@@ -115,7 +118,7 @@ interface Names {
 /** The container that owns the network of a node. */
 interface NetworkOwner {
   readonly address: string
-  /** The process whose network namespace the rules belong to. */
+  /** The container's process, whose network namespace holds the firewall rules. */
   readonly pid: number
   readonly isHere: boolean
 }
@@ -126,7 +129,7 @@ export function whyNoContainers(image: string): string | null {
   return tryRunSync(['docker', 'image', 'inspect', image]) ? null : `there is no image ${image}`
 }
 
-/** Starts nothing yet. */
+/** Creates the containers for the nodes, without starting Millrace. */
 export async function createContainers(count: number, settings: NodeSettings, image: string): Promise<Machines> {
   removeContainers(isLeftover)
   const names = { run: newRunName(), image }

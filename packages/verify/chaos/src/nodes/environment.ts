@@ -13,23 +13,26 @@ import { nodeFiles } from './properties.ts'
 type Kind = Exclude<Environment['name'], 'own'>
 
 export interface EnvironmentOptions {
-  /** Default: the kind that supports the most faults on this machine. */
+  /** How the nodes are run. Default: the kind that supports the most faults on this machine. */
   readonly kind?: Kind
   /** The number of nodes. Each is controller and broker. */
   readonly nodes: number
-  /** For the files of the nodes, in directories `n1`, `n2` and so on. Default: a new temporary directory. */
+  /** Where the nodes keep their files, in subdirectories `n1`, `n2` and so on. Default: a new temporary directory. */
   readonly directory?: string
-  /** The image of containers. Default `millrace:local`. */
+  /** The container image. Default `millrace:local`. */
   readonly image?: string
   /** Lines for server.properties of every node. */
   readonly overrides?: readonly string[]
   /** The command line that runs Millrace, to which `server --config FILE` is added. Default: the current program. */
   readonly program?: readonly string[]
-  /** Options of Node for the nodes, such as `--max-old-space-size=512`. */
+  /** Node.js options for the nodes, such as `--max-old-space-size=512`. */
   readonly nodeOptions?: readonly string[]
 }
 
-/** Creates machines for a cluster. Its nodes are not started yet: start them together, because one alone has no controller. */
+/**
+ * Creates the machines of a cluster without starting its nodes. Start them together, because one node alone cannot
+ * elect a controller.
+ */
 export async function createEnvironment(options: EnvironmentOptions): Promise<Environment> {
   const kind = options.kind ?? (whyNoNamespaces() === null ? 'namespaces' : 'processes')
   const directory = createDirectory(options)

@@ -9,7 +9,7 @@ function removeAll(): void {
 }
 
 function onSignal(signal: NodeJS.Signals): void {
-  // An application with its own handler decides when to stop. It then closes the environment, or exits.
+  // If the application has its own signal handler, leave it to close the environment or exit.
   if (process.listeners(signal).some((listener) => listener !== onSignal)) return
   removeAll()
   process.off(signal, onSignal)

@@ -1,4 +1,5 @@
-// Also the entry point `@millrace/chaos/process`, so that end-to-end tests can use it without loading a node's packages.
+// This file is also exported as `@millrace/chaos/process`, so that end-to-end tests can use it without loading the
+// server packages.
 import { type ChildProcess, spawn, type SpawnOptions, type StdioOptions } from 'node:child_process'
 import { on, once } from 'node:events'
 import { closeSync, openSync } from 'node:fs'
@@ -34,7 +35,7 @@ export class KillableProcess {
     await exited
   }
 
-  /** Sends a message over the channel to the process, and resolves with the field `answerField` of the next message that has one. */
+  /** Sends an IPC message to the process. Resolves with the `answerField` of the next reply that has this field. */
   async exchange<T>(message: object, answerField: string): Promise<T> {
     const { child } = this
     if (child === null || !this.running) throw new Error('the process is not running')
@@ -48,7 +49,7 @@ export class KillableProcess {
     this.child?.kill(signal)
   }
 
-  /** Resolves with false if the process exits first, or the time is up. */
+  /** Polls until `isReady`. Resolves with false on timeout, or if the process exits first. */
   protected async waitUntil(isReady: () => Promise<boolean>, timeoutMs: number): Promise<boolean> {
     const deadline = performance.now() + timeoutMs
     while (!(await isReady())) {
@@ -68,8 +69,8 @@ export class KillableProcess {
   }
 
   /**
-   * Appends the output to files. Files are used instead of pipes, so that output before a kill is not lost and a paused test does not block the
-   * process. Programs that listen to the channel end with this process.
+   * Spawns a program with its output appended to files. Unlike pipes, files lose nothing on a kill, and do not block
+   * the program if the test is paused. A program that watches the IPC channel exits with this process.
    */
   protected spawnWithFiles(
     command: readonly string[],

@@ -2,13 +2,12 @@ import { MillraceError } from '@millrace/base'
 import type { ChaosNode, Environment, FaultKind } from '../types.ts'
 import type { NodeAddress } from './properties.ts'
 
-/** What all nodes of an environment have in common. */
+/** The settings shared by all nodes of an environment. */
 export interface NodeSettings {
-  /** The directory of the environment. */
   readonly directory: string
   /** The command line of Millrace. */
   readonly program: readonly string[]
-  /** For NODE_OPTIONS. */
+  /** The entries of the nodes' NODE_OPTIONS. */
   readonly nodeOptions: readonly string[]
   /** Lines for server.properties. */
   readonly overrides: readonly string[]
@@ -17,16 +16,16 @@ export interface NodeSettings {
 }
 
 export interface ClusterSettings extends NodeSettings {
-  /** The addresses of the nodes, from node 1 on. */
+  /** The node addresses, starting with node 1. */
   readonly addresses: readonly NodeAddress[]
 }
 
 export type LinkState = Parameters<Environment['links']>[0]
 
-/** The part of an environment that differs between its kinds. */
+/** The part of an environment that is specific to containers, namespaces or plain processes. */
 export interface Machines {
   readonly nodes: readonly ChaosNode[]
-  /** From node 1 on. */
+  /** The node addresses, starting with node 1. */
   readonly addresses: readonly NodeAddress[]
   /** The unsupported faults, with the reason. */
   readonly impossible: Partial<Record<FaultKind, string>>
@@ -35,7 +34,7 @@ export interface Machines {
   remove(): void
 }
 
-/** The unsupported faults, with the reason, if packets between nodes cannot be dropped. */
+/** Marks every fault that needs to drop packets as unsupported, with this reason. */
 export function withoutDrops(reason: string): Machines['impossible'] {
   return {
     'cut-one-way': reason,
@@ -46,7 +45,7 @@ export function withoutDrops(reason: string): Machines['impossible'] {
   }
 }
 
-/** For machines whose network cannot be changed. */
+/** Implements `links` for machines that do not support network faults. */
 export function fixedLinks(reason: string): Machines['links'] {
   return async ({ cut = [], delayMs = 0, loss = 0 }) => {
     if (cut.length > 0 || delayMs > 0 || loss > 0)

@@ -27,7 +27,7 @@ class NamespaceNode extends ProcessNode {
   }
 
   override async cutPower(): Promise<void> {
-    // The node must not notice that its disk fails first.
+    // Pause the node first, so that it cannot react to its disk failing before it is killed.
     await this.pause()
     await this.disk.cutPower(() => this.kill())
   }
@@ -42,7 +42,7 @@ class NamespaceNode extends ProcessNode {
 
   protected override async signal(signal: NodeJS.Signals): Promise<void> {
     await super.signal(signal)
-    // A process cannot exit while it waits for its disk.
+    // End any disk hang, because a process cannot exit while it waits for I/O.
     if (signal === 'SIGKILL') await this.disk.resume()
   }
 
@@ -63,11 +63,11 @@ export function whyNoNamespaces(): string | null {
   return existsSync('/dev/loop-control') ? null : 'there are no loop devices'
 }
 
-/** Nodes with a network namespace and a disk each. Starts nothing yet. */
+/** Creates nodes that each have their own network namespace and disk, without starting them. */
 export async function createNamespaces(count: number, settings: NodeSettings): Promise<Machines> {
   removeThrottles(isLeftover)
   removeNamespaces(isLeftover)
-  // The logs of those nodes remain.
+  // Delete the disk images of dead runs. Their nodes' log output is kept.
   unmountImages(isLeftover, { remove: true })
   const run = newRunName()
   const belongs = (name: string): boolean => name.startsWith(`${run}-`)

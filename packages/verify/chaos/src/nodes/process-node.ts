@@ -41,7 +41,7 @@ export class ProcessNode extends KillableProcess implements ChaosNode {
   }
 
   async stop(): Promise<void> {
-    // A paused process would not receive the signal.
+    // Resume first, because a paused process would not handle SIGTERM.
     await this.resume()
     const timer = setTimeout(() => void this.signal('SIGKILL'), STOP_TIMEOUT_MS)
     await this.kill('SIGTERM')
@@ -83,17 +83,16 @@ export class ProcessNode extends KillableProcess implements ChaosNode {
     return this.clock.shift(byMs)
   }
 
-  /** Kills the process while this one exits, without waiting. */
+  /** Kills the node without waiting, for use in an exit handler. */
   killNow(): void {
     this.child?.kill('SIGKILL')
   }
 
-  /** The command that starts the node, and runs as long as it does. */
+  /** The command that runs the node in the foreground. */
   protected command(): readonly string[] {
     return [...this.settings.program, 'server', '--config', this.files.properties]
   }
 
-  /** NODE_OPTIONS of the node. */
   protected nodeOptions(): string {
     return [...this.settings.nodeOptions, this.clock.option].join(' ')
   }
@@ -108,7 +107,7 @@ export class ProcessNode extends KillableProcess implements ChaosNode {
   }
 
   private launch(): void {
-    // Variables for another node, such as KAFKA_LISTENERS, must not change this one.
+    // Do not pass on variables such as KAFKA_LISTENERS, which would reconfigure the node.
     const inherited = Object.entries(process.env).filter(([name]) => !/^(?:KAFKA|MILLRACE)_/.test(name))
     // The node stops itself when the IPC channel is closed.
     const child = this.spawnWithFiles(this.command(), this.files.log, {

@@ -16,7 +16,7 @@ const IMPOSSIBLE: Machines['impossible'] = {
   ...(currentSystem().hasSignals ? {} : { pause: 'Windows cannot pause a process' }),
 }
 
-/** Plain processes of this machine, each with its own ports. Works everywhere. Starts nothing yet. */
+/** Creates nodes as plain local processes with separate ports, without starting them. Works on every platform. */
 export async function createProcesses(count: number, settings: NodeSettings): Promise<Machines> {
   const ports = await freePorts(count * 3)
   const addresses = Array.from({ length: count }, (_, at): NodeAddress => {

@@ -1,21 +1,20 @@
 import { join } from 'node:path'
 
-/** The address of a node. */
 export interface NodeAddress {
   readonly host: string
-  /** The host for the other nodes, where it differs. */
+  /** The host that other nodes connect to, if it differs from `host`. */
   readonly peerHost?: string
-  /** For clients. */
+  /** The port for Kafka clients. */
   readonly port: number
-  /** For the other nodes. */
+  /** The port for connections from other nodes. */
   readonly peerPort: number
-  /** For health, metrics and groups. */
+  /** The HTTP port for health checks, metrics and groups. */
   readonly httpPort: number
 }
 
-/** What propertiesOf needs to know about the cluster. */
+/** The cluster-wide inputs of `formatProperties`. */
 interface Cluster {
-  /** From node 1 on. */
+  /** The node addresses, starting with node 1. */
   readonly addresses: readonly NodeAddress[]
   readonly overrides: readonly string[]
 }
@@ -33,7 +32,7 @@ export function formatProperties(id: number, { addresses, overrides }: Cluster, 
     'controller.listener.names=CONTROLLER',
     'listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT',
     `http.listener=${peerHost}:${httpPort}`,
-    // Windows backslashes would have to be escaped.
+    // Use forward slashes, because backslashes would need escaping in a properties file.
     `log.dirs=${data.replaceAll('\\', '/')}`,
     ...overrides,
   ]
@@ -44,12 +43,12 @@ export function formatProperties(id: number, { addresses, overrides }: Cluster, 
 export interface NodeFiles {
   readonly directory: string
   readonly properties: string
-  /** The output of all processes of the node. */
+  /** The file with the node's output, across restarts. */
   readonly log: string
   readonly errors: string
   /** The mount point of the node's own disk, if it has one. */
   readonly disk: string
-  /** `log.dirs` */
+  /** The node's `log.dirs` directory. */
   readonly data: string
 }
 

@@ -1,10 +1,11 @@
-// Namespaces, disks and containers outlive the process that created them. Their names identify it, so that a later run can clean up after dead processes.
+// Namespaces, disks and containers can outlive the process that created them. Their names identify that process, so
+// that a later run can clean them up.
 import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 
 let count = 0
 
-/** When a process started, or null if there is none. A process id alone is not enough, because ids are reused. */
+/** Returns a process's start time, or null if it does not exist. This distinguishes processes that reuse a pid. */
 function readStartTime(pid: number): string | null {
   if (process.platform !== 'linux') {
     const { stdout } = spawnSync('ps', ['-o', 'lstart=', '-p', String(pid)], { encoding: 'utf8' })
@@ -12,19 +13,19 @@ function readStartTime(pid: number): string | null {
   }
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, 'utf8')
-    // The name of the program, in brackets, may contain spaces.
+    // Skip past the program name in parentheses, which may contain spaces.
     return stat.slice(stat.lastIndexOf(')') + 2).split(' ')[19] ?? null
   } catch {
     return null
   }
 }
 
-/** A name for one environment of this process. What belongs to it is called `NAME-…`. */
+/** Returns a unique name for an environment. Its resources are called `NAME-…`. */
 export function newRunName(): string {
   return `millrace-chaos-${process.pid}-${readStartTime(process.pid)}-${++count}`
 }
 
-/** Whether this is the name of something whose process has exited. */
+/** Whether a resource name belongs to a run whose process has exited. */
 export function isLeftover(name: string): boolean {
   const [, pid, start] = /^millrace-chaos-(\d+)-(\d+)-/.exec(name) ?? []
   return start !== undefined && readStartTime(Number(pid)) !== start

@@ -5,7 +5,7 @@ function parseIpv4(address: string): number {
   return address.split('.').reduce((sum, part) => sum * 256 + Number(part), 0)
 }
 
-/** Whether the routes, as `ip route` prints them, contain an address of 198.18.N.0/24. */
+/** Whether any of the routes, as `ip route` prints them, overlaps 198.18.`third`.0/24. */
 function isUsed(third: number, routes: readonly string[]): boolean {
   const first = parseIpv4(`${TEST_NETWORK}.${third}.0`)
   return routes.some((route) => {
@@ -16,7 +16,10 @@ function isUsed(third: number, routes: readonly string[]): boolean {
   })
 }
 
-/** The first three octets of a /24 subnet that has no route, or null. `start` spreads out runs that begin at the same time. */
+/**
+ * Returns the first three octets of an unrouted /24 subnet, or null. Concurrent runs avoid each other by passing
+ * different `start` values.
+ */
 export function freeSubnet(routes: string, start: number): string | null {
   const lines = routes.split('\n')
   for (let at = 0; at < 256; at++) {

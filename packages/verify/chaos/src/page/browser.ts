@@ -1,4 +1,4 @@
-/** The part of a browser's document that the scripts of the page use. The package is compiled for Node, which has none. */
+/** The DOM types that the page's scripts use. They are declared here because the package is compiled for Node. */
 export interface PageElement {
   textContent: string
   value: string

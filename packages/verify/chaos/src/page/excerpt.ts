@@ -4,7 +4,7 @@ import type { ChaosReport } from '../types.ts'
 const S = 1_000_000
 /** The time window shown before and after a conflicting operation. */
 const AROUND_US = 1 * S
-/** The maximum number of operations shown around all violations, around one, and as a sample of the run. */
+/** Limits on the operations shown: around all violations together, around each violation, and in the sample. */
 const MAX_AROUND = 6_000
 const MAX_AROUND_ONE = 300
 const MAX_SAMPLED = 600
@@ -16,7 +16,7 @@ export interface Row {
   readonly outcome: string
   readonly partition: string
   readonly from: number
-  /** Null if it never completed. */
+  /** The operation's end time, or null if it never completed. */
   readonly to: number | null
   readonly details: string
 }
@@ -26,11 +26,11 @@ export interface Excerpt {
   readonly rows: readonly Row[]
   /** For each violation, the rows of the operations that contradict each other, and of those around them. */
   readonly violations: readonly { readonly own: readonly number[]; readonly around: readonly number[] }[]
-  /** Rows from the whole run. */
+  /** The indexes of rows sampled from the whole run. */
   readonly sample: readonly number[]
 }
 
-/** Chooses the operations around the violations, and a sample of all. */
+/** Selects the operations around each violation, and a sample of the whole history. */
 export function buildExcerpt({ history, violations }: Pick<ChaosReport, 'history' | 'violations'>): Excerpt {
   const rows: Row[] = []
   const known = new Map<Operation, number>()
@@ -51,7 +51,7 @@ export function buildExcerpt({ history, violations }: Pick<ChaosReport, 'history
   }
 }
 
-/** For each violation the operations of the same seconds. */
+/** Finds the operations that happened close in time to each violation. */
 function findNearby(history: readonly Operation[], violations: ChaosReport['violations']): readonly Operation[][] {
   const near = violations.map((): Operation[] => [])
   const bySecond = new Map<number, Set<number>>()
@@ -82,7 +82,9 @@ function nearest(near: readonly Operation[], own: readonly Operation[], max: num
   return chosen.sort((a, b) => a.invokedUs - b.invokedUs)
 }
 
-/** An even sample of operations. Failed and indeterminate ones are rare, so they get as large a share as the successful ones. */
+/**
+ * Samples the history evenly. Each outcome gets an equal share, because failed and indeterminate operations are rare.
+ */
 function sampleOperations(history: readonly Operation[]): readonly Operation[] {
   const groups = [...Map.groupBy(history, ({ outcome }) => outcome).values()]
   const each = Math.floor(MAX_SAMPLED / Math.max(1, groups.length))

@@ -2,10 +2,10 @@ import type { FaultRecord } from '../types.ts'
 
 const S = 1_000_000
 
-/** A fault in the row of a node or of the links. A fault of two nodes has two bars. */
+/** A fault drawn in the timeline row of a node or of the network. A fault that hits two nodes has two bars. */
 export interface Bar {
   readonly row: number
-  /** The name of the row, at its first bar. */
+  /** The row's label, set only on its first bar. */
   readonly label?: string
   readonly kind: string
   readonly detail: string
@@ -14,7 +14,7 @@ export interface Bar {
   readonly majority: boolean
 }
 
-/** Arranges faults in rows by what they hit. Where they overlap, a node has several rows. */
+/** Arranges faults in one row per target, with extra rows where faults overlap. */
 export function buildBars(faults: readonly FaultRecord[]): readonly Bar[] {
   const targets = Map.groupBy(
     faults.flatMap((fault) => parseTargets(fault.detail).map((target) => ({ target, fault }))),
@@ -37,7 +37,7 @@ export function buildBars(faults: readonly FaultRecord[]): readonly Bar[] {
   return bars
 }
 
-/** `node 2`, or `links` for everything that concerns more than one node at a time. */
+/** Returns the row labels for a fault: `node 2` for each affected node, or `links` for a network fault. */
 function parseTargets(detail: string): readonly string[] {
   const nodes = /^nodes? (\d+(?:, \d+)*)/.exec(detail)?.[1]
   return nodes === undefined ? ['links'] : nodes.split(', ').map((id) => `node ${id}`)

@@ -1,6 +1,9 @@
 import type { ChaosReport } from '../types.ts'
 
-/** The history as JSON, one operation on each line. The file of a long run does not fit into one string. An operation that never completed has `null` as its end. */
+/**
+ * Yields the history as JSON lines, because a long run does not fit into one string. An operation that never completed
+ * has `null` as its end.
+ */
 export function* historyLines({ history }: Pick<ChaosReport, 'history'>): Generator<string> {
   for (const operation of history) yield `${JSON.stringify(operation)}\n`
 }

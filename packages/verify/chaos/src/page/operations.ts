@@ -48,7 +48,7 @@ export class Operations {
     return around.length > 0 ? around : data.sample
   }
 
-  /** Fills the filters with the values that occur. */
+  /** Fills each filter with the values that occur in the rows. */
   private fillFilters(): void {
     for (const name of this.filters) {
       const all = new Set(this.rows.map((at) => (this.data.rows[at] as Row)[name]))

@@ -4,10 +4,10 @@ import { type Bar, buildBars } from './fault-bars.ts'
 import { type Excerpt, buildExcerpt } from './excerpt.ts'
 
 const S = 1_000_000
-/** A shorter gap between writes is normal: clients pause, and leaders change. */
+/** The shortest gap between writes that is shown. Shorter gaps are normal, because clients pause and leaders change. */
 const MIN_GAP_US = 2 * S
 
-/** What the script of the page gets. All times are seconds since the start of the run. */
+/** The data for the page's script. All times are seconds since the start of the run. */
 export interface PageData extends Excerpt {
   readonly seconds: number
   /** When all faults had ended. */
@@ -27,7 +27,7 @@ export interface Gap {
   readonly to: number
 }
 
-/** The kinds of operations in the order of the timeline. Claims are not requests. */
+/** The labels of the operation kinds, in timeline order. Claims are omitted, because they are not requests. */
 const KINDS: Readonly<Partial<Record<OperationKind, string>>> = {
   send: 'writes',
   poll: 'reads',
@@ -76,7 +76,7 @@ function endTime({ readUs, healedUs, faults, history }: ChaosReport): number {
   return end
 }
 
-/** The gaps between two acknowledgements that are longer than normal, from the first write to the last one. */
+/** Finds unusually long intervals without an acknowledged write, between the first and the last write. */
 export function findGaps(history: readonly Operation[]): readonly Gap[] {
   const writes = history.filter(({ kind }) => kind === 'send')
   const [first] = writes

@@ -8,8 +8,8 @@ import { Timeline } from './timeline.ts'
 const S = 1_000_000
 
 /**
- * Renders a report as a self-contained page: it can be opened from a file, sent, and printed. It contains the operations around the violations and a
- * sample, so it stays small. The whole history is expected beside it, as `history.jsonl` with {@link historyLines}.
+ * Renders a report as a self-contained HTML page. To stay small, it includes only the operations around violations, and
+ * a sample. Write the full history next to it as `history.jsonl`, using {@link historyLines}.
  */
 export function renderPage(report: ChaosReport): string {
   const data = buildPageData(report)
@@ -76,7 +76,7 @@ function replayCommand({ seed, environment, healedUs, schedule, faults }: ChaosR
   const kinds = schedule?.kinds ?? [...new Set(faults.map(({ kind }) => kind))]
   const own = `--bootstrap HOST:PORT${nodes === 0 ? '' : ' --containers NAMES'}`
   const where = environment === 'own' ? own : `--in ${environment}${nodes === 0 ? '' : ` --nodes ${nodes}`}`
-  // Without containers the user has injected the faults.
+  // Omit --faults for a user's cluster without containers, where the user injected the faults.
   const which = kinds.length === 0 || (environment === 'own' && nodes === 0) ? '' : ` --faults ${kinds.join()}`
   return `millrace chaos --seed ${seed} --minutes ${minutes} ${where}${which}`
 }

@@ -112,7 +112,7 @@ function renderRow(cells: readonly (string | number)[], style = ''): Markup {
   </tr>`
 }
 
-/** Puts the runs one after the other, each in its own row. */
+/** Lays out the runs one after another on the timeline, each in its own row. */
 function timelineData(runs: readonly ServiceRunResult[]): TimelineData {
   let end = 0
   const spans = runs

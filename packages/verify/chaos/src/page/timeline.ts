@@ -95,7 +95,7 @@ export class Timeline {
 
   private drawBars(svg: PageElement): void {
     const { rowHeight, left } = this
-    // A name may be longer than its bar, up to the next one in the row.
+    // A label may extend past its bar, up to the next bar in the row.
     const ends = new Map<number, number>()
     for (const { row, label, kind, detail, from, to, majority } of this.data.bars.toReversed()) {
       const y = row * rowHeight
@@ -127,7 +127,9 @@ export class Timeline {
     }
   }
 
-  /** One column has at least three pixels. Where it spans several seconds, it shows their mean. */
+  /**
+   * Draws the operation counts. Columns are at least three pixels wide, and show the mean if they span several seconds.
+   */
   private drawCounts(svg: PageElement, top: number): void {
     const { data, chartHeight, lostHeight } = this
     const first = Math.floor(this.from)
@@ -158,7 +160,7 @@ export class Timeline {
     return sums.reduce((max, sum) => Math.max(max, sum), 1)
   }
 
-  /** Draws layers on top of each other, each as one path of steps. */
+  /** Draws a stacked step chart, with one path per layer. */
   private stack(
     svg: PageElement,
     layers: readonly (readonly number[])[],
@@ -225,11 +227,11 @@ export class Timeline {
 }
 
 interface Stack {
-  /** The first seconds of the columns. */
+  /** The start time of each column, in seconds. */
   readonly columns: readonly number[]
   readonly step: number
   readonly base: number
-  /** Pixels for each operation per second. */
+  /** The vertical scale: the height in pixels of one operation per second. */
   readonly scale: number
   readonly name: string
 }

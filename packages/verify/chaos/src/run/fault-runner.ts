@@ -24,9 +24,9 @@ interface ActiveFault {
   readonly startedUs: number
   readonly progress: number
   detail: string
-  /** The nodes that it takes down. */
+  /** The nodes that the fault takes down. */
   down: readonly number[]
-  /** Whether a majority has been available since the start. */
+  /** Whether a majority has been available throughout this fault. */
   majority: boolean
 }
 
@@ -54,7 +54,10 @@ export class FaultRunner {
     return [...this.active].map(({ fault: { kind }, detail }) => ({ kind, detail }))
   }
 
-  /** Injects the faults of a mix at their times. Resolves when all have ended and its time is over, or soon after the signal is aborted. */
+  /**
+   * Injects a mix's faults on schedule. Resolves once they have all ended and `lengthMs` has passed, or soon after the
+   * signal is aborted.
+   */
   async run({ faults, lengthMs }: Pick<Mix, 'faults' | 'lengthMs'>): Promise<void> {
     const { signal } = this.deps
     const all = faults.map(async (fault) => {
@@ -148,7 +151,7 @@ export class FaultRunner {
     return [...this.active].flatMap(({ fault: { network } }) => (network === undefined ? [] : [network]))
   }
 
-  /** Called when something gets worse. */
+  /** Marks all active faults if the cluster has lost its majority. Called whenever a node or link goes down. */
   private noteMajority(): void {
     const nodes = this.deps.environment.nodes.map(({ id }) => id)
     const down = new Set([...this.active].flatMap((one) => one.down))
@@ -165,7 +168,6 @@ export class FaultRunner {
   }
 }
 
-/** Describes the targets of a fault. */
 function describeTargets({ nodes, network = {}, byMs }: PlannedFault): string {
   const { cut = [], delayMs, loss } = network
   const hit = nodes.length === 1 ? `node ${nodes[0]}` : `nodes ${nodes.join(', ')}`

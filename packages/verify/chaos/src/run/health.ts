@@ -3,7 +3,7 @@ import { type Client, type ConnectionOptions, createClient } from '@millrace/cli
 
 const POLL_INTERVAL_MS = 250
 const CALL_MS = 5_000
-/** A broker that was partitioned or paused briefly reports stale state. */
+/** How long the cluster must look healthy. After a partition or pause, a broker briefly reports stale state. */
 const STEADY_MS = 2_000
 
 export interface HealthOptions {
@@ -14,13 +14,13 @@ export interface HealthOptions {
   readonly prefix: string
 }
 
-/** A cluster as its clients see it. */
+/** Checks a cluster's health from a client's point of view. */
 export class Health implements AsyncDisposable {
   private readonly client: Client
   private readonly brokers: number
   private readonly prefix: string
 
-  /** Counts only internal topics and those with the prefix. */
+  /** Only internal topics and topics that start with `prefix` are checked. */
   constructor({ bootstrap, connection = {}, brokers, prefix }: HealthOptions) {
     this.client = createClient({
       ...connection,

@@ -47,7 +47,7 @@ export function hasMajority(nodes: readonly number[], down: ReadonlySet<number>,
   )
 }
 
-/** Fewer than half of the nodes, but at least one. */
+/** Picks a random minority of at least one node. */
 export function minority(nodes: readonly number[], draw: Draw): readonly number[] {
   const max = Math.max(1, Math.ceil(nodes.length / 2) - 1)
   return shuffle(nodes, draw).slice(0, draw.between(1, max))
@@ -75,15 +75,15 @@ function isolate(some: readonly number[], nodes: readonly number[]): readonly Li
   )
 }
 
-/** Two nodes do not reach each other, but both reach all others. */
+/** Cuts the link between two random nodes, which both still reach all others. */
 function cutPair(nodes: readonly number[], draw: Draw): readonly Link[] {
   const [one = 0, other = 0] = shuffle(nodes, draw)
   return isolate([one], [one, other])
 }
 
 /**
- * Each node reaches a majority, but no two nodes the same one: only its neighbours in a ring. Three nodes are all neighbours. There each one hears only the
- * next.
+ * Cuts links so that each node reaches only its neighbours in a ring, and so sees a different majority. Three nodes are
+ * all neighbours, so there each node receives only from the next.
  */
 function ring(nodes: readonly number[]): readonly Link[] {
   const { length } = nodes

@@ -70,7 +70,7 @@ class ContainerNode implements ChaosNode {
 
   async stop(): Promise<void> {
     this.running = false
-    // A controlled shutdown may take longer than the ten seconds after which Docker kills a container.
+    // Raise Docker's ten-second timeout, because a controlled shutdown may take longer.
     await this.docker('stop', '--time', '40')
   }
 

@@ -8,17 +8,17 @@ import { Health } from './health.ts'
 import { type Mix, schedule } from './schedule.ts'
 import { checkClients, checkProgress, type Verdict, violation } from './verdict.ts'
 
-/** A run of clients and faults. */
+/** The options of `runChaos`. */
 export interface ChaosOptions {
-  /** The nodes that are not running are started. The caller closes it. */
+  /** The cluster under test. The run starts any stopped nodes, and the caller closes the environment. */
   readonly environment: Environment
-  /** How long faults happen. */
+  /** How long faults are injected. */
   readonly minutes: number
-  /** The schedule of the faults depends on it. */
+  /** The seed of the fault schedule. */
   readonly seed: number
-  /** Default: all that the environment supports. */
+  /** The kinds of faults to inject. Default: all that the environment supports. */
   readonly kinds?: readonly FaultKind[]
-  /** Faults that replace those of the seed. */
+  /** An explicit fault schedule, to use instead of the seeded schedule. */
   readonly mixes?: Iterable<Mix>
   /** Ends the faults when the clients have seen a violation. Only for short runs: it checks the whole history repeatedly. */
   readonly untilViolation?: boolean
@@ -63,7 +63,7 @@ export async function runChaos(options: ChaosOptions): Promise<ChaosReport> {
   }
 }
 
-/** Aborted when the recovery timeout expires, or together with the other signal. */
+/** Returns a signal that is aborted when `signal` is, or when the recovery timeout expires. */
 function withRecoveryTimeout(signal: AbortSignal): AbortSignal {
   return AbortSignal.any([signal, AbortSignal.timeout(RECOVERY_MS)])
 }
@@ -166,7 +166,8 @@ class ChaosRun {
     const nodes = environment.nodes.map(({ id }) => id)
     for (const mix of mixes ?? schedule({ seed, nodes, kinds: this.possible })) {
       if (signal.aborted) break
-      // No fault is active now, so the cluster must recover as at the end. If it does not, more faults would only hide why.
+      // No fault is active between mixes, so the cluster must recover. If it does not, stop: more faults would hide the
+      // cause.
       if (mix.needsSync && (await this.health.waitUntilHealthy(withRecoveryTimeout(signal))) !== null) break
       await this.runner.run(mix)
       if (untilViolation && checkClients(this.workload, false).length > 0) break

@@ -6,25 +6,25 @@ import { drawNetwork, type NetworkKind, type NetworkState, shuffle } from './lin
 /** A fault of the schedule. */
 export interface PlannedFault {
   readonly kind: FaultKind
-  /** Milliseconds since the start of its mix. */
+  /** The fault's start, in milliseconds since the start of its mix. */
   readonly fromMs: number
   readonly forMs: number
-  /** The nodes that it hits; empty for faults of links. */
+  /** The nodes that the fault hits. Empty for network faults. */
   readonly nodes: readonly number[]
   readonly network?: NetworkState
-  /** Clock jumps: how far. */
+  /** The size of a clock jump. */
   readonly byMs?: number
 }
 
-/** Faults of up to two kinds that belong together. All end within the length of the mix. */
+/** A phase of the schedule, with faults of up to two kinds. They all end within `lengthMs`. */
 export interface Mix {
   readonly lengthMs: number
   /**
-   * Whether all replicas must be in sync before it starts. Otherwise a fault that destroys files could hit the only replica with an acknowledged record, and
-   * a cluster without two of its three voters would be blamed for making no progress.
+   * Whether all replicas must be in sync before the mix starts. Otherwise a destructive fault could hit the only copy
+   * of an acknowledged record, or a second of three voters, and cause a false violation.
    */
   readonly needsSync: boolean
-  /** In the order of their starts. */
+  /** The faults, sorted by start time. */
   readonly faults: readonly PlannedFault[]
 }
 
@@ -62,18 +62,18 @@ const LASTS: Readonly<Record<FaultKind, readonly [number, number]>> = {
   'clock-jump': [5 * S, 20 * S],
 }
 
-/** They may destroy files that no other replica has. */
+/** Faults that can destroy data, including data that no other replica has. */
 const HARMFUL: ReadonlySet<FaultKind> = new Set(['full-disk', 'damaged-files', 'wiped-node', 'power-cut'])
-/** They occur once in a mix, and only together with mild ones. */
+/** Faults that occur at most once per mix, and are combined only with `MILD` faults. */
 const DEMANDING: ReadonlySet<FaultKind> = new Set([...HARMFUL, 'hanging-disk', 'rolling-restart'])
-/** All nodes stay available. */
+/** Faults that leave all nodes available. */
 const MILD: ReadonlySet<FaultKind> = new Set(['slow-links', 'lossy-links', 'clock-jump'])
-/** The number of pairs per 100 kinds. */
+/** The number of two-kind mixes, as a percentage of the number of fault kinds. */
 const PAIRS_PERCENT = 40
 
 /**
- * The endless fault schedule of a run. It depends only on the options. In each round of about eight minutes every kind occurs, some alone and some
- * mixed, and a quarter of the mixes is quiet.
+ * Generates a run's endless fault schedule, determined by the options. Every kind occurs in each round of about eight
+ * minutes, alone or in a pair. A quarter of the mixes have no faults.
  */
 export function* schedule(options: ScheduleOptions): Generator<Mix, never> {
   const draw = new Draw(new SeededRandom(`faults ${options.seed}`))
@@ -85,7 +85,7 @@ export function* schedule(options: ScheduleOptions): Generator<Mix, never> {
     }
 }
 
-/** The mixes in which every kind occurs. With few kinds each occurs several times. */
+/** Generates one round of mixes that covers every kind. If there are few kinds, each occurs several times. */
 function round({ kinds, nodes }: ScheduleOptions, draw: Draw): readonly Omit<Mix, 'needsSync'>[] {
   const mixes: Omit<Mix, 'needsSync'>[] = []
   while (kinds.length > 0 && mixes.length < QUIET_OF - 1)
@@ -114,7 +114,10 @@ function areCompatible(one: FaultKind, other: FaultKind): boolean {
   return MILD.has(one) || MILD.has(other) || !(DEMANDING.has(one) || DEMANDING.has(other))
 }
 
-/** Faults of these kinds, one every few seconds. No kind is active twice at a time, and only one fault damages files. */
+/**
+ * Generates a mix that starts a fault every few seconds. Faults of the same kind never overlap, and at most one damages
+ * files.
+ */
 function drawMix(kinds: readonly FaultKind[], nodes: readonly number[], draw: Draw): Omit<Mix, 'needsSync'> {
   const faults: PlannedFault[] = []
   const length = draw.between(...LENGTH)
@@ -127,7 +130,7 @@ function drawMix(kinds: readonly FaultKind[], nodes: readonly number[], draw: Dr
     faults.push(drawFault(kind, { fromMs, nodes, busy }, draw))
   }
   const ends = Math.max(...faults.map(endTime))
-  // Nothing else would happen after a fault that occurs only once.
+  // If the mix has only one-off faults, end it soon after them instead of idling.
   return {
     lengthMs: kinds.every((kind) => DEMANDING.has(kind)) ? ends + draw.between(...EVERY) : Math.max(length, ends),
     faults,
@@ -146,15 +149,17 @@ function drawFault(kind: FaultKind, { fromMs, nodes, busy }: FaultSlot, draw: Dr
   if (isNetworkFault(kind)) return { ...fault, nodes: [], network: drawNetwork(kind, nodes, draw) }
   if (kind === 'rolling-restart') return { ...fault, nodes: shuffle(nodes, draw) }
   const idle = nodes.filter((node) => !busy.includes(node))
-  // A rolling restart involves all nodes, and clocks may jump meanwhile.
+  // Prefer a node without a fault. There is none during a rolling restart, which clock jumps may overlap.
   const victim = [draw.pick(idle.length > 0 ? idle : nodes)]
   if (kind !== 'clock-jump') return { ...fault, nodes: victim }
   return { ...fault, nodes: victim, byMs: draw.between(1, 600) * S * draw.pick([1, -1]) }
 }
 
 /**
- * Hands the quorum to nodes that lag behind: a minority is paused while clients write, another node loses power, and the rest is paused when
- * the minority resumes and that node starts. What was acknowledged meanwhile must survive.
+ * Forces lagging nodes to take over the quorum. Every acknowledged write must survive:
+ * 1. A minority is paused while clients write.
+ * 2. Another node loses power.
+ * 3. The remaining nodes are paused, while the minority resumes and that node restarts.
  */
 function handOver(nodes: readonly number[], draw: Draw): Omit<Mix, 'needsSync'> {
   const order = shuffle(nodes, draw)

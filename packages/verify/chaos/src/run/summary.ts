@@ -6,9 +6,9 @@ export interface FaultSummary {
   readonly kind: FaultKind
   readonly times: number
   readonly seconds: number
-  /** The operations that succeeded meanwhile. */
+  /** The number of operations that succeeded during these faults. */
   readonly operations: number
-  /** The longest time in which no write was acknowledged by all in-sync replicas. */
+  /** The longest interval without a successful acks=all write. */
   readonly longestStopMs: number
 }
 
@@ -27,7 +27,7 @@ export function summarizeFaults({ faults, history }: Pick<ChaosReport, 'faults' 
   }))
 }
 
-/** The longest gap between two acknowledgements in this time, in microseconds. */
+/** Returns the longest gap between acknowledgements during a fault, in microseconds. */
 function longestStop(
   ends: Float64Array,
   { startedUs, endedUs }: { readonly startedUs: number; readonly endedUs: number },

@@ -3,19 +3,19 @@ import type { ChaosReport, FaultRecord, Workload } from '../types.ts'
 
 /** The minimum number of operations that must succeed during a fault while a majority is available. */
 export const MIN_OPERATIONS = 100
-/** Only faults that last this long are checked: after a failure the clients need a few seconds until they have found the new leaders. */
+/** Progress is checked only for faults that last this long, because clients need a few seconds to find new leaders. */
 export const FAIR_US = 15_000_000
 
 export type Verdict = ChaosReport['violations']
 
-/** A violation that no single operation shows. */
+/** Creates a violation that is not tied to specific operations. */
 export function violation(invariant: string, detail: string): Violation {
   return new Violation(invariant, detail)
 }
 
 /**
- * Checks the responses to the clients. If not everything could be read at the end, a record that was not read need not be lost, so only what clients saw during
- * the run is compared.
+ * Checks the clients' history. An incomplete final read is ignored, because the records that it missed are not
+ * necessarily lost.
  */
 export function checkClients({ history, ledger }: Workload, isComplete: boolean): Verdict {
   const seen = isComplete ? history : history.filter(({ final }) => final !== true)

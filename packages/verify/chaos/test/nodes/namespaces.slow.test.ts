@@ -4,7 +4,7 @@ import { expect, it } from 'vitest'
 
 const source = fileURLToPath(new URL('../../src/nodes/namespaces.ts', import.meta.url))
 
-/** Runs a program as root of a new user namespace, as in a container without a root process outside. */
+/** Runs a program as root of a new user namespace, as in a rootless container. */
 const asRoot = (...program: string[]) =>
   spawnSync('unshare', ['--user', '--map-root-user', '--net', ...program], { encoding: 'utf8' })
 

@@ -10,11 +10,11 @@ export interface MadeReport {
   readonly seed: number
   readonly seconds: number
   readonly operationsPerSecond: number
-  /** Loses some acknowledged records. */
+  /** Whether the fake run loses some acknowledged records. */
   readonly loses: boolean
 }
 
-/** Makes the report of a run as the harness does it: clients that write and read while nodes fail, in times in which nothing succeeds. */
+/** Generates a realistic report: clients write and read while nodes fail, with periods in which nothing succeeds. */
 export function madeReport({ seed, seconds, operationsPerSecond, loses }: MadeReport): ChaosReport {
   const draw = new Draw(new SeededRandom(`report ${seed}`))
   const faults = madeFaults(draw, seconds * 0.9 * S)

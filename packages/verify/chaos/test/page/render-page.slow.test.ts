@@ -8,7 +8,7 @@ import { madeReport } from './made-report.ts'
 
 const S = 1_000_000
 
-/** A short run with one fault and one violation, in which every text is the same. */
+/** Builds a report with one fault and one violation, using `text` for every string. */
 function reportWith(text: string): ChaosReport {
   const operation: Operation = {
     client: text,

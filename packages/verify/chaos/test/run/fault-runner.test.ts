@@ -4,7 +4,7 @@ import { FaultRunner } from '../../src/run/fault-runner.ts'
 import type { PlannedFault } from '../../src/run/schedule.ts'
 import type { ChaosNode, Environment, FaultKind } from '../../src/types.ts'
 
-/** Machines that only note what is done to them. */
+/** A fake environment that records the calls made to it. */
 class NotingMachines implements Environment {
   readonly name = 'processes'
   readonly bootstrap = []

@@ -7,7 +7,7 @@ import { ownCluster } from '../../src/run/own-cluster.ts'
 let directory = ''
 const path = process.env['PATH']
 
-/** A program in place of Docker: it notes its arguments, and knows the containers m1 and m2, of which m2 does not run. */
+/** A fake `docker` script that records its arguments. Its container m1 is running, and m2 is stopped. */
 const docker = (): string => `#!/bin/sh
 echo "$@" >> "${directory}/calls"
 case "$*" in

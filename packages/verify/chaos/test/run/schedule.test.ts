@@ -12,7 +12,7 @@ interface Options {
   readonly kinds?: readonly FaultKind[]
 }
 
-/** The mixes that end within this time, if nothing has to be waited for. */
+/** Returns the mixes that fit into `minutes`, assuming no waits between them. */
 function mixesOf(seed: number, { minutes = 60, nodes = [1, 2, 3], kinds = FAULTS }: Options = {}): readonly Mix[] {
   const mixes: Mix[] = []
   let left = minutes * 60_000
@@ -51,7 +51,7 @@ describe('the schedule of faults', () => {
 
   test('has every kind of fault within ten minutes, and several times in an hour', () => {
     for (const seed of SEEDS) {
-      // Half a minute is left for replicas that are not in sync yet.
+      // Allow half a minute of the ten for waiting until replicas are in sync.
       expect(countsOf(mixesOf(seed, { minutes: 9.5 })).size).toBe(FAULTS.length)
       expect(Math.min(...countsOf(HOURS[seed] ?? []).values())).toBeGreaterThanOrEqual(5)
     }
@@ -74,7 +74,7 @@ describe('the schedule of faults', () => {
       mixes.filter(({ faults, lengthMs }) => faults.some((fault) => fault.fromMs + fault.forMs > lengthMs)),
     ).toEqual([])
     const twice = mixes.flatMap(({ faults }) => overlapping(faults)).filter(([one, other]) => one.kind === other.kind)
-    // Only when the cluster passes to other nodes, the rest is paused before the first ones resume.
+    // The only exception is the quorum handover, which pauses the remaining nodes before the minority resumes.
     expect(new Set(twice.map(([one]) => one.forMs))).toEqual(new Set([35_000]))
   })
 
@@ -117,7 +117,8 @@ describe('the schedule of faults', () => {
     const [stale, cut, rest] = found?.faults ?? []
     expect([stale, cut, rest].map((fault) => fault?.nodes.length)).toEqual([2, 1, 2])
     expect(new Set([stale, cut, rest].flatMap((fault) => fault?.nodes)).size).toBe(5)
-    // Clients write for half a minute. The rest is paused until the others have been alone for a while.
+    // Clients write for 30 s before the power cut. The up-to-date nodes then stay paused well after the lagging nodes
+    // resume.
     expect(cut?.fromMs).toBe(30_000)
     expect((rest?.fromMs ?? 0) + (rest?.forMs ?? 0)).toBeGreaterThan((stale?.forMs ?? 0) + 15_000)
   })

@@ -7,7 +7,7 @@ export interface BucketFaults {
   readonly delayMeanUs: number
   /** The response is 503, and the request has no effect. */
   readonly refusedPer1000: number
-  /** There is never a response. Half of these requests take effect. */
+  /** Requests that never get a response. Half of them take effect. */
   readonly hangsPer1000: number
   /** The request takes effect, but its caller gets an error. */
   readonly lostPer1000: number
@@ -29,7 +29,6 @@ export const FAULTLESS_BUCKET: BucketFaults = {
 /** What can go wrong with a request. */
 export type BucketFault = 'refused' | 'hangs' | 'lost' | 'late'
 
-/** What a bucket is made of. */
 export interface BucketDeps {
   readonly schedule: Schedule
   readonly random: Random
@@ -49,14 +48,14 @@ interface Outage {
 export class SimBucket {
   faults: BucketFaults = FAULTLESS_BUCKET
   readonly objects = new Map<string, Uint8Array>()
-  /** How many requests have met each fault. */
+  /** The number of requests hit by each fault. */
   readonly counts: Record<BucketFault, number> = { refused: 0, hangs: 0, lost: 0, late: 0 }
   /** The time by which all requests that were sent so far have taken effect. */
   settledUs = 0
   private readonly deps: BucketDeps
   private readonly draw: Draw
   private readonly incarnation: Incarnation
-  /** Whether listings have an arbitrary order, as in S3 Express. They do in a third of the seeds. */
+  /** Whether listings are unordered, as in S3 Express. True for a third of the seeds. */
   private readonly isUnsorted: boolean
   private outages: readonly Outage[] = []
 
@@ -67,7 +66,7 @@ export class SimBucket {
     this.incarnation = deps.schedule.newIncarnation('bucket')
   }
 
-  /** Connects a process. */
+  /** Returns the object store through which a process accesses this bucket. */
   store(incarnation: Incarnation): ObjectStore {
     const { schedule, pageEntries = 1_000, changing } = this.deps
     return new SimObjectStore({
@@ -80,12 +79,12 @@ export class SimBucket {
     })
   }
 
-  /** For some time every request has this fault, or every request of some processes. */
+  /** Injects a fault into every request for `forUs`, optionally only for some processes. */
   outage(fault: BucketFault, forUs: number, affects: Outage['affects'] = () => true): void {
     this.outages = [...this.outages, { fault, untilUs: this.deps.schedule.nowUs + forUs, affects }]
   }
 
-  /** Ends all faults. Requests that hang or are late stay so. */
+  /** Stops injecting faults. Requests that are already hanging or delayed are not affected. */
   heal(): void {
     this.faults = FAULTLESS_BUCKET
     this.outages = []

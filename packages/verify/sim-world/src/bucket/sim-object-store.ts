@@ -46,7 +46,7 @@ export class SimObjectStore implements ObjectStore {
     return this.change(this.begin(done), key, Buffer.from(bytes))
   }
 
-  /** The pieces are copied only at the end, so a source that reuses its buffers damages the object. */
+  /** Copies the pieces only when the upload ends, to expose sources that reuse their buffers too early. */
   upload(key: string, source: ObjectSource, done: ObjectDone<void>): ObjectCall {
     const call = this.begin(done)
     const parts: Uint8Array[] = []
@@ -67,7 +67,8 @@ export class SimObjectStore implements ObjectStore {
   get(key: string, range: ByteRange | null, done: ObjectDone<Uint8Array>): ObjectCall {
     return this.send<Uint8Array>(this.begin(done), key, () => {
       const read = readObject(this.link.objects, key, range)
-      // A small Buffer is a part of Node's pool, which would count as retained by the node.
+      // Copy the bytes. A small Buffer shares Node's pool, and the memory checks would count the whole pool as
+      // retained.
       return read instanceof IoError ? read : (range?.into ?? new Uint8Array(read))
     })
   }
@@ -117,7 +118,10 @@ export class SimObjectStore implements ObjectStore {
   }
 }
 
-/** Lists in the order of the keys' hashes. That order is stable, so the pages have each object once even while others change. */
+/**
+ * Lists objects by the hash of their keys. This order is stable, so paging returns each object once despite concurrent
+ * changes.
+ */
 function listUnsorted(objects: Map<string, Uint8Array>, query: ObjectQuery, pageEntries: number): ObjectPage {
   const all = listObjects(objects, { ...query, cursor: null }, Infinity)
   const rest = [...all.objects, ...all.commonPrefixes.map((key) => ({ key, bytes: 0 }))]

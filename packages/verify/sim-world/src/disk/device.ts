@@ -4,15 +4,15 @@ import { type FileContent, type Page, PAGE_BYTES, type PendingSync } from './fil
 const MAX_FILE_PAGES = 2 ** 24
 
 /**
- * The queue and the page cache of a disk with limited bandwidth and IOPS. It serves requests in the order of their
- * arrival. The methods that queue a request return the microseconds until it has been served.
+ * Models the FIFO queue and page cache of a disk with limited bandwidth and IOPS. Methods that queue a request return
+ * its latency in microseconds.
  */
 export class Device {
   private readonly schedule: Schedule
   private readonly speed: DiskSpeed
   /** The clean pages in the page cache, the least recently used one first. */
   private readonly cached = new Set<number>()
-  /** The page contents that a sync has queued. An overlapping sync waits for them, but does not send them again. */
+  /** The pages that a sync has already queued. An overlapping sync waits for them instead of writing them again. */
   private readonly sent = new WeakSet<Page>()
   private idleAtUs = 0
 
@@ -38,7 +38,7 @@ export class Device {
     return missing === 0 ? 0 : this.request(missing * PAGE_BYTES)
   }
 
-  /** Sends all dirty pages of a file at once. */
+  /** Queues the write of all dirty pages of a file. */
   sync(content: FileContent, { indexes, pages }: PendingSync): number {
     const unsent = pages.filter((page) => !this.sent.has(page))
     for (const page of unsent) this.sent.add(page)

@@ -15,7 +15,7 @@ export class DurableRaft implements RaftMirror {
   hardState: HardState | null = null
   damage: string | null = null
   extent = new LogExtent()
-  /** The process that has the store open, and the number of this opening on the machine. */
+  /** The process that has the store open. `opening` numbers the times that stores were opened on the machine. */
   openIn: { readonly over: boolean } | null = null
   opening = 0
   private entries: Entry[] = []
@@ -69,7 +69,6 @@ export class DurableRaft implements RaftMirror {
     }
   }
 
-  /** Copies the store. */
   clone(): DurableRaft {
     const copy = new DurableRaft(this.path)
     copy.version = this.version
@@ -81,7 +80,10 @@ export class DurableRaft implements RaftMirror {
     return copy
   }
 
-  /** Damages an entry. The running node may find it, and the next start does, unless the entry is removed before. */
+  /**
+   * Corrupts a log entry. The running node may notice, and the next start always does unless the entry is removed
+   * first.
+   */
   corruptEntry(index: number): void {
     this.corrupt = index
   }
@@ -97,7 +99,7 @@ export class DurableRaft implements RaftMirror {
     this.pendingDamage = { reason, hardState }
   }
 
-  /** Called when a node opens the store. It reads everything, and a damaged store starts empty. */
+  /** Called when a node opens the store. Detects pending damage, in which case the store starts empty. */
   detectDamage(): void {
     if (this.corrupt !== null)
       this.pendingDamage ??= { reason: `entry ${this.corrupt} is corrupt`, hardState: this.hardState }

@@ -6,15 +6,15 @@ export const PAGE_BYTES = 4096
 const SMALLEST_SECTOR = 512
 
 /**
- * A page of a file. The cache, the disk and syncs share pages. A shared page is copied before the next write, so that a sync costs only as much as
- * there are dirty pages.
+ * A copy-on-write page of a file, shared by the cache, the disk and pending syncs. Sharing keeps the cost of a sync
+ * proportional to the dirty pages.
  */
 export class Page {
   readonly bytes: Uint8Array
-  /** Increases with each new content of the same page. */
+  /** Increases each time the page's content changes. */
   readonly version: number
   shared = false
-  /** One bit for each sector of 512 bytes: the sector contains data that was never written there. */
+  /** A bit mask of the page's corrupt 512-byte sectors. */
   corrupt: number
 
   constructor(bytes: Uint8Array, version: number, corrupt = 0) {
@@ -39,12 +39,12 @@ function touchedSectors(from: number, to: number): number {
 /** What a sync covers: the pages that were dirty when it was called, with their content at that time. */
 export interface PendingSync {
   readonly order: number
-  /** The highest page version at that time. */
+  /** The highest page version when the sync was called. */
   readonly version: number
   readonly size: number
   readonly indexes: readonly number[]
   readonly pages: readonly Page[]
-  /** The smallest size of the file since then. */
+  /** The smallest size that the file has had since the sync was called. */
   lowest: number
 }
 
@@ -61,15 +61,17 @@ type Image = (Page | undefined)[]
 const ZEROS = new Uint8Array(PAGE_BYTES)
 
 /**
- * The content of a file as processes see it (`cached`), and as it is on disk (`durable`). A page differs between the two if it is dirty. It also differs
- * after a failed write or bit rot: then it is marked clean, processes read the right content until a power cut, and no sync repairs it.
+ * A file's content as processes see it (`cached`), and as it is on disk (`durable`).
+ *
+ * The two differ in dirty pages, and also after a failed write or bit rot. Such a page is marked clean, so no sync
+ * repairs it, but reads return the right content until a power cut.
  */
 export class FileContent {
   /** Identifies the file in the digest, because its name may change. */
   readonly id: number
   size = 0
   modifiedMs = 0
-  /** False after the file was removed. It takes no space then, but processes that have it open can still read it. */
+  /** False once the file is unlinked. It then takes no space, but open handles can still read it. */
   named = true
   /** Whether every read fails, as with a bad sector. */
   isUnreadable = false
@@ -83,7 +85,7 @@ export class FileContent {
   private readonly dirty = new Set<number>()
   private captures: PendingSync[] = []
   private captured = 0
-  /** The order of the last successful sync, and of the call that made the size durable last. */
+  /** The sequence numbers of the last successful sync, and of the last call that made the size durable. */
   private promoted = 0
   private sized = 0
   private versions = 0
@@ -149,7 +151,6 @@ export class FileContent {
     return copy
   }
 
-  /** Reads the durable content. */
   readDurable(at: number, into: Uint8Array): number {
     return readImage(this.durable, Math.min(this.durableSize, at + into.length), at, into)
   }
@@ -167,10 +168,10 @@ export class FileContent {
     return capture
   }
 
-  /** The sync succeeded. */
+  /** Completes a successful sync, making its pages durable. */
   completeSync(capture: PendingSync): void {
     this.cancelSync(capture)
-    // A sync that was called later has completed earlier, and covered everything that this one covers.
+    // Nothing to do if a later sync has already completed, because it covered the same data.
     if (capture.order < this.promoted) return
     this.promoted = capture.order
     if (capture.order >= this.sized) {
@@ -180,7 +181,7 @@ export class FileContent {
     capture.indexes.forEach((index, at) => this.persistPage(index, capture.pages[at] as Page))
   }
 
-  /** The sync failed. As on Linux its pages are marked clean, although a random part of them was not written. */
+  /** Fails a sync. As on Linux, its pages are marked clean, although a random subset was not written. */
   failSync(capture: PendingSync, random: Random, survivesPercent: number): void {
     this.cancelSync(capture)
     const stale = capture.order < this.promoted
@@ -191,7 +192,7 @@ export class FileContent {
     })
   }
 
-  /** The sync had no effect: its pages stay dirty. */
+  /** Cancels a sync, leaving its pages dirty. */
   cancelSync(capture: PendingSync): void {
     this.captures = this.captures.filter((other) => other !== capture)
   }
@@ -209,7 +210,7 @@ export class FileContent {
     this.lowest = this.size
   }
 
-  /** The kernel writes back a random dirty page without a sync. */
+  /** Simulates the kernel writing back one random dirty page without a sync. */
   writeBackOne(random: Random): void {
     if (this.dirty.size === 0) return
     let skip = random.below(this.dirty.size)
@@ -239,8 +240,8 @@ export class FileContent {
   }
 
   /**
-   * Changes bytes within one page on disk, as bit rot does. If `seen` is true, the page is not in the page cache, so that reads get the changed bytes
-   * at once.
+   * Simulates bit rot within one page on disk. If `seen` is true, the page counts as uncached, so reads return the
+   * damage at once.
    */
   corrupt({ at, bytes }: { at: number; bytes: number }, change: (bytes: Uint8Array) => void, seen: boolean): void {
     const inPage = at % PAGE_BYTES
@@ -308,7 +309,10 @@ export class FileContent {
     return low + random.below(this.size - low + 1)
   }
 
-  /** Each sector of a dirty page gets its old durable content, its current content, or that of a sync in progress. */
+  /**
+   * Simulates a torn write. Each sector randomly keeps its durable content, its current content or that of a pending
+   * sync.
+   */
   private tearPage(index: number, random: Random, options: PowerCutOptions): void {
     const old = this.durable[index]
     const bytes = old === undefined ? new Uint8Array(PAGE_BYTES) : old.bytes.slice()
@@ -328,7 +332,9 @@ export class FileContent {
     this.durable[index] = new Page(bytes, ++this.versions, corrupt)
   }
 
-  /** Fills the new part of a sector with garbage: a new block contains what was there before the file got it. Synced bytes stay. */
+  /**
+   * Fills the part of a sector beyond the synced size with garbage, like the stale content of a newly allocated block.
+   */
   private corruptNewSector(pageAt: number, sector: Uint8Array, inPage: number, random: Random): void {
     const from = Math.max(0, this.durableSize - pageAt - inPage)
     if (from < sector.length) random.fill(sector.subarray(from))

@@ -61,7 +61,6 @@ export class FileTree {
     return entry
   }
 
-  /** Creates a file. */
   create(at: EntryLocation, nowMs: number): FileContent {
     const content = new FileContent(++this.files)
     content.modifiedMs = nowMs
@@ -96,10 +95,7 @@ export class FileTree {
     return replaced
   }
 
-  /**
-   * Removes a file, or a directory after everything in it, one name after the other. If the process died in the middle, only the first `limit` names are
-   * removed.
-   */
+  /** Removes a file, or a directory recursively. Stops after `limit` names, to simulate a process that dies midway. */
   remove(path: string, nowMs: number, limit = Number.POSITIVE_INFINITY): FileContent[] {
     const location = this.resolve(path)
     const entry = location.directory.entries.get(location.name)
@@ -159,14 +155,14 @@ export class FileTree {
     return copy
   }
 
-  /** Replaces everything with a copy, which must not be used again. */
+  /** Replaces the whole tree with a copy, taking ownership of it. */
   restore({ entries, durable }: Directory): void {
     this.wipe()
     this.root.entries = entries
     this.root.durable = durable
   }
 
-  /** Puts the content of a copy, which must not be used again, into an empty directory. */
+  /** Fills an empty directory from a copy, taking ownership of it. */
   fill(path: string, { entries, durable }: Directory, nowMs: number): void {
     this.makeDirectories(path, nowMs)
     this.sync(this.resolve(path).directory)
@@ -175,7 +171,9 @@ export class FileTree {
     directory.durable = durable
   }
 
-  /** Adds a file or a directory at once and durably, with the directories above it. Returns false if the name exists, or a file is in the way. */
+  /**
+   * Durably adds a file or directory, creating its parents. Returns false if the name exists, or a parent is a file.
+   */
   put(path: string, entry: Entry, nowMs: number): boolean {
     const parent = path.slice(0, path.lastIndexOf('/'))
     if (this.find(path) !== undefined) return false
@@ -221,7 +219,7 @@ export class FileTree {
     return found
   }
 
-  /** The name as the directory has it. */
+  /** Returns the stored spelling of a name, which can differ on a case-insensitive disk. */
   private storedName({ entries }: Directory, name: string): string {
     if (!this.ignoresCase || entries.has(name)) return name
     const lower = name.toLowerCase()
@@ -258,8 +256,8 @@ export function filesWithin(entry: Entry): FileContent[] {
 }
 
 /**
- * Turns a copy of a directory into a file-by-file backup. The directory was listed at the time of an earlier copy, and a random part of the files is
- * as it was then. If a Raft store has changed meanwhile, its files may be inconsistent.
+ * Simulates a non-atomic, file-by-file backup: `later` is limited to the names in `earlier`, and random files get their
+ * earlier content. A Raft store that changed in between may be inconsistent.
  */
 export function mixWithEarlier(later: Directory, earlier: Directory, random: Random): void {
   for (const name of later.entries.keys()) if (!earlier.entries.has(name)) later.entries.delete(name)
@@ -275,7 +273,7 @@ export function mixWithEarlier(later: Directory, earlier: Directory, random: Ran
   if (how === 1) later.raft.corruptLog('the log is not as quorum-state says', 'kept')
 }
 
-/** All names in a directory. The entries of a subdirectory come before it. */
+/** Lists all entries below a directory, children before their parents. */
 function locationsWithin(entry: Entry): EntryLocation[] {
   if (!(entry instanceof Directory)) return []
   return Array.from(entry.entries).flatMap(([name, inner]) => [...locationsWithin(inner), { directory: entry, name }])
@@ -291,7 +289,7 @@ function applyDurably(change: NameChange): void {
   directory.durable.set(name, change.entry)
 }
 
-/** After a power cut processes see what is on disk. */
+/** Resets the visible entries to the durable entries, as after a power cut. */
 function revertToDurable(directory: Directory): void {
   directory.entries = new Map(directory.durable)
   for (const entry of directory.entries.values()) if (entry instanceof Directory) revertToDurable(entry)

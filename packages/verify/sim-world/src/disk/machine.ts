@@ -7,7 +7,6 @@ import { Device } from './device.ts'
 import type { FileContent } from './file-content.ts'
 import { filesWithin, Directory, FileTree } from './file-tree.ts'
 
-/** What the storage of a machine needs. */
 export interface MachineDeps extends FaultyDiskDeps {
   readonly capacityBytes: number
   readonly system: System
@@ -25,17 +24,17 @@ interface InFlight {
   readonly abandon: (random: Random) => void
 }
 
-/** Queues the request of a call on a disk with a limited speed, and returns how many microseconds it takes. */
+/** Queues a call's I/O on a speed-limited disk, and returns its latency in microseconds. */
 export type DeviceRequest = (device: Device) => number
 
-/** What a call does when it completes, and if its process dies first. */
+/** The effect of a call if it completes, and its effect if the process dies first. */
 export interface Call<T> {
   readonly work: () => T
   readonly abandon: InFlight['abandon']
   readonly request?: DeviceRequest
 }
 
-/** The process that makes a call, and the path that it is for; null if it completes without disk I/O. */
+/** The process and path of a call. The path is null if the call needs no disk I/O. */
 export interface Caller {
   readonly incarnation: Incarnation
   readonly path: string | null
@@ -44,15 +43,15 @@ export interface Caller {
 /** A full disk has free space again after at most this time. */
 const FULL_MAX_US = 20_000_000
 
-/** The storage of one machine for all its processes: file names and space. */
+/** The file tree and disk space of one machine, shared by all its processes. */
 export class Machine extends FaultyDisk {
   readonly names: FileTree
   /** What processes have done to the files of other programs. */
   readonly foreignChanges: string[] = []
-  /** Random numbers for what the machine does by itself. */
+  /** The random source for the machine's background activity, such as write-back. */
   readonly backgroundRandom: Random
   readonly sectorBytes: number
-  /** The open files of all processes, if they can prevent a rename. */
+  /** The open files of all processes. Tracked only on systems where an open file prevents a rename. */
   readonly handles = new Set<{ readonly incarnation: Incarnation; readonly content: FileContent }>()
   usedBytes = 0
   openedStores = 0
@@ -61,7 +60,7 @@ export class Machine extends FaultyDisk {
   private readonly watched = new Set<Incarnation>()
   /** The disks with a limited speed, by their mount points. */
   private readonly devices = new Map<string, Device>()
-  /** Resumes the hanging calls. */
+  /** Callbacks that resume the calls that are currently hanging. */
   private hanging: (() => void)[] = []
   private fullUntilUs = 0
   private freeBytesWhenFull = 0
@@ -120,7 +119,10 @@ export class Machine extends FaultyDisk {
     this.runAsync(caller, done, this.trackInFlight(caller.incarnation, call), call.request)
   }
 
-  /** Returns a function that completes the call. Until then the death of the process abandons it. */
+  /**
+   * Registers a call as in flight, and returns a function that completes it. If the process dies first, the call is
+   * abandoned.
+   */
   private trackInFlight<T>(incarnation: Incarnation, call: Call<T>): () => T {
     this.watch(incarnation)
     const inFlight = { incarnation, abandon: call.abandon }
@@ -145,7 +147,7 @@ export class Machine extends FaultyDisk {
     return this.deps.system
   }
 
-  /** Throws EBUSY if the system rejects the rename because the file at `to`, or one in the directory `from`, is open. */
+  /** Throws EBUSY on systems that refuse a rename while `to`, or a file inside `from`, is open. */
   checkNotOpen(from: string, to: string): void {
     if (this.handles.size === 0) return
     const [moved, replaced] = [this.names.find(from), this.names.find(to)]
@@ -183,7 +185,7 @@ export class Machine extends FaultyDisk {
     if (this.backgroundRandom.below(100) < this.rates.survivesPercent) content.writeBackOne(this.backgroundRandom)
   }
 
-  /** Decides the effect of the pending calls of a process when it exits. */
+  /** Registers an exit handler that decides the effect of the process's in-flight calls. */
   watch(incarnation: Incarnation): void {
     if (this.watched.has(incarnation)) return
     this.watched.add(incarnation)
@@ -228,7 +230,10 @@ export class Machine extends FaultyDisk {
     }
   }
 
-  /** Replaces the disk with this directory by another one, or by an empty one. After a power cut the directory may be missing. */
+  /**
+   * Simulates swapping the disk at `path` for `by`, or for an empty disk if that is null. The path may be missing after
+   * a power cut.
+   */
   replaceDirectory(path: string, by: Directory | null): void {
     const { names } = this
     if (names.find(path) !== undefined)
@@ -248,7 +253,7 @@ export class Machine extends FaultyDisk {
     this.scripted = []
   }
 
-  /** Whether the disk is full: permanently by its fault rates, or until a random time. */
+  /** Whether the disk is full, either permanently (by its fault rates) or for a random period. */
   private get full(): boolean {
     const { fullPer100k } = this.rates
     return fullPer100k >= CHANCES || (fullPer100k > 0 && this.schedule.nowUs < this.fullUntilUs)

@@ -13,7 +13,8 @@ export interface Opened {
 }
 
 /**
- * An open file of one process. It appends where it assumes the end to be. So two processes that append to the same file overwrite each other's data.
+ * A process's open file. Each handle tracks its own end position, so two processes that append to one file overwrite
+ * each other.
  */
 export class SimFile implements File {
   readonly path: string
@@ -93,7 +94,7 @@ export class SimFile implements File {
     this.length = size
   }
 
-  /** Reads the buffers only when the write completes. A caller that reuses them too early therefore writes wrong data. */
+  /** Reads the buffers only when the write completes, to expose callers that reuse them too early. */
   writeAt(at: number, parts: readonly Uint8Array[], done: Done<void>): void {
     const refusal = this.overwriteError()
     if (refusal !== null)
@@ -127,7 +128,7 @@ export class SimFile implements File {
       try {
         machine.check('sync', this.path)
       } catch (error) {
-        // A durable write that ran out of space is retried as a whole.
+        // ENOSPC does not poison a file that is overwritten, because the caller retries the whole write.
         if (this.how !== 'overwrite' || (error as IoError).code !== 'ENOSPC') this.poison = error as IoError
         content.failSync(capture, machine.backgroundRandom, machine.faults.survivesPercent)
         throw error
@@ -184,7 +185,9 @@ export class SimFile implements File {
     this.length = Math.max(this.length, at + bytes.length)
   }
 
-  /** After a failed write, or the death of the process, all of the data or its first pages are in the page cache. */
+  /**
+   * Applies all of a write, or only its first pages, to the page cache. Used when the write fails or the process dies.
+   */
   private writeSome(at: number, bytes: Uint8Array, random: Random): void {
     const { content, machine } = this
     const pages = Math.ceil(bytes.length / PAGE_BYTES)
@@ -244,7 +247,7 @@ export class SimFile implements File {
     this.machine.runAsync(this.caller, this.ending(done), work, request)
   }
 
-  /** Counts the call as completed before its callback runs. */
+  /** Wraps a callback so that the call stops counting as in flight before it runs. */
   private ending<T>(done: Done<T>): Done<T> {
     return (error, value) => {
       this.inFlight--

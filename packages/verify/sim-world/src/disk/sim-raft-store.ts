@@ -12,7 +12,10 @@ const RETRY_US = 1_000_000
 /** The size of a write without its entries. */
 const WRITE_BYTES = 256
 
-/** The file beside the log in the directory of a store. Its content is in `DurableRaft`. A store without this file is damaged. */
+/**
+ * A placeholder for the store's state file, whose content is kept in `DurableRaft`. A store without this file is
+ * damaged.
+ */
 const STATE_FILE = 'quorum-state'
 
 /** The Raft stores of a machine, for one process. Each is in a directory on the disk, and is lost with it. */
@@ -65,7 +68,7 @@ export class SimRaftStores implements RaftStoreFactory {
     names.sync(directory)
   }
 
-  /** A read error is treated as damage to the log. Other errors are reported. */
+  /** Simulates reading the store on open. A read error counts as log damage, and other errors are passed on. */
   private readAll(durable: DurableRaft): void {
     try {
       this.machine.check('open', durable.path)
@@ -209,7 +212,7 @@ class SimRaftStore implements RaftStore {
     this.apply(changes)
   }
 
-  /** After a failure the batch may be on disk or not. */
+  /** Randomly applies or drops a batch whose write failed. */
   private maybeApply(changes: readonly RaftWrite[]): void {
     if (this.failed === null && this.machine.backgroundRandom.below(2) === 0) this.apply(changes)
   }

@@ -27,7 +27,7 @@ const BEGIN_MS = 1_700_000_000_000
 
 export interface SimStorageOptions {
   readonly schedule: Schedule
-  /** Not shared with anything else. */
+  /** A random source for this storage's exclusive use. */
   readonly random: Random
   /** The id of the node in the fault budget. */
   readonly node: number
@@ -35,7 +35,7 @@ export interface SimStorageOptions {
   readonly faultBudget: FaultBudget
   /** The size of the disk. The default is 256 GiB. */
   readonly capacityBytes?: number
-  /** The mount points of disks, so that nodes can see whether one is missing. The default is that they cannot. */
+  /** The disks' mount points, which let nodes detect an unmounted disk. By default, nodes cannot see mount points. */
   readonly mounts?: readonly string[]
   /** The operating system whose file system semantics the disk simulates. The default is Linux. */
   readonly system?: System['name']
@@ -122,7 +122,7 @@ class MachineStorage implements SimStorage {
   }
 
   copy(): DiskCopy | null {
-    // A backup with damaged files would be a second fault. Backups are about old data only.
+    // Refuse to back up a damaged disk. A backup should inject only stale data, not a second fault.
     if (!this.intact || !this.machine.broken.none) return null
     const { names } = this.machine
     let files = names.clone()

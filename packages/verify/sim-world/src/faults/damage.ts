@@ -20,9 +20,12 @@ interface FileAt {
 
 /** One in this many corruptions hits the Raft store. */
 const RAFT_SHARE = 5
-/** One in this many of the others hits a log segment. Most files are small ones beside the segments. */
+/** One in this many file corruptions targets a log segment. A uniform choice would mostly hit the many small files. */
 const SEGMENT_SHARE = 2
-/** Half of the flipped bits are in this last part of a file, because nodes read it at every start, and the rest rarely. */
+/**
+ * Half of the bit flips land within this distance of a file's end. Nodes read the end at every start, and the rest
+ * rarely.
+ */
 const END_BYTES = 2_048
 /** The maximum size of a torn write. */
 const TORN_BYTES = 32_768
@@ -31,7 +34,7 @@ const TORN_BYTES = 32_768
 export class Damager {
   private readonly machine: Machine
   private readonly random: Random
-  /** One function for each damage: whether it is still there. */
+  /** A predicate for each injected damage, which returns whether it is still present. */
   private damages: (() => boolean)[] = []
 
   constructor(machine: Machine, random: Random) {
@@ -99,7 +102,7 @@ export class Damager {
     return `bit rot in ${path} at byte ${at}`
   }
 
-  /** Writes a sector to the wrong place. Its own place contains zeros. */
+  /** Simulates a misdirected write: moves a sector to `to`, and leaves zeros at `from`. */
   private misdirect(from: FileAt, to: FileAt): string {
     const { sectorBytes } = this.machine
     const source = sectorBytes * this.random.below(Math.ceil(from.content.durableBytes / sectorBytes))
@@ -138,7 +141,7 @@ export class Damager {
       store.corruptEntry(index)
       return `bit rot in entry ${index} of ${store.path}`
     }
-    // If the write of quorum-state went to the wrong place, the vote before it is left.
+    // A misdirected write of quorum-state leaves the previous vote on disk.
     const vote = kind === 'misdirected-write' && this.random.below(2) === 0 ? 'old' : 'kept'
     const reason =
       kind === 'lost-file' ? 'LevelDB cannot read the log: no MANIFEST' : 'the log is not as quorum-state says'
@@ -152,7 +155,7 @@ export class Damager {
     return `${store.path} is lost with all that is in it`
   }
 
-  /** Whether the node has created another Raft store since. */
+  /** Whether the node has replaced the damaged store with an intact Raft store. */
   private hasOther(store: DurableRaft): boolean {
     return this.machine.names.raftStores().some(({ raft }) => raft !== store && raft.written && !raft.broken)
   }

@@ -20,11 +20,11 @@ export interface FaultyDiskDeps {
   readonly faultBudget: FaultBudget
 }
 
-/** The rates of faults are given for this number of calls. */
+/** Fault rates are expressed per this many calls. */
 export const CHANCES = 100_000
 const SLOWER = 1000
 
-/** How long the calls of a disk take, and which of them fail. */
+/** Decides the latency of a disk's calls, and which of them fail. */
 export abstract class FaultyDisk {
   readonly broken = new FailedDirectories()
   readonly schedule: Schedule
@@ -91,12 +91,12 @@ export abstract class FaultyDisk {
   }
 }
 
-/** A node discards a replica that it cannot read. So a failed read costs a copy of the data, like bit rot. */
+/** Whether a failure of this operation loses a copy of the data. A node discards a replica that it cannot read. */
 function costsCopy(operation: Operation): boolean {
   return operation === 'read' || operation === 'open'
 }
 
-/** Directories whose disks have failed. Every call for something in them fails. */
+/** The directories on failed disks. Every call on a path inside them fails. */
 class FailedDirectories {
   private readonly paths = new Set<string>()
 

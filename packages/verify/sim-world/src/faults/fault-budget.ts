@@ -6,15 +6,16 @@ export interface FaultBudgetOptions {
   readonly voters: readonly number[]
   /** The smallest `min.insync.replicas` of all topics: every committed record is on at least this many disks. */
   readonly minInsyncReplicas: number
-  /** Whether calls may fail. */
+  /** Whether disk calls may fail. */
   readonly failures: boolean
   /** Allows damage to every node. The cluster must then stop rather than continue without committed data. */
   readonly beyondRepair: boolean
 }
 
 /**
- * Decides which disks may lose synced data. A good copy of everything committed is left, because a majority of the voters is undamaged, and at least
- * one of any `min.insync.replicas` brokers. A damaged node is treated as damaged until `recovered` is called.
+ * Creates a budget that limits which disks may lose synced data, so that committed data always survives. It protects a
+ * majority of the voters, and one of any `min.insync.replicas` brokers. A node counts as damaged until `recovered` is
+ * called.
  */
 export function createFaultBudget(options: FaultBudgetOptions): FaultBudget {
   return new DiskFaultBudget(options)

@@ -15,14 +15,14 @@ const LOOPBACK: NetworkFaults = {
 /** The maximum time between two retransmissions of a packet. */
 const MAX_BACKOFF_US = 3_000_000
 
-/** The direction from one host to another. */
+/** A one-way link from one host to another. */
 export class Link {
   readonly from: string
   readonly to: string
   /** When the link was partitioned; null if it is not. */
   cutSinceUs: number | null = null
   clogUntilUs = 0
-  /** What this link adds to the delay of the network. */
+  /** This link's latency, on top of the network's delay. */
   distanceUs = 0
   readonly random: Random
   private readonly schedule: Schedule
@@ -44,7 +44,6 @@ export class Link {
     return this.faultsOfNetwork()
   }
 
-  /** The link is partitioned. */
   get isPartitioned(): boolean {
     return this.cutSinceUs !== null
   }
@@ -62,7 +61,9 @@ export class Link {
     return wait + this.distanceUs + delayMinUs + this.random.below(2 * spread + 1) + Math.ceil(bytes / bytesPerUs)
   }
 
-  /** The same, but the packet may be lost: it arrives later after a retransmission, or never, which is null. */
+  /**
+   * Like `delayUs`, but with packet loss. Adds the retransmission delay, or returns null if the packet never arrives.
+   */
   lossyDelayUs(bytes: number): number | null {
     const { breakPer10k, retransmitPer10k, retransmitMeanUs } = this.faults
     const delayUs = this.delayUs(bytes)
@@ -95,7 +96,7 @@ export class Link {
     return true
   }
 
-  /** When a packet that was lost during the partition is retransmitted. */
+  /** Returns the delay until a packet that was lost during the partition arrives again. */
   resendUs(): number {
     return this.delayUs() + this.random.below(this.backoffUs + 1)
   }

@@ -5,13 +5,12 @@ import type { Listening } from './host.ts'
 import type { StreamEnd } from './packet.ts'
 import type { Pipe } from './pipe.ts'
 
-// As in production.
+// These values match the production implementation.
 const HIGH_WATER_BYTES = 1024 * 1024
 const LINGER_US = 2_000_000
 const ENDED: StreamEnd = { why: 'remote', detail: 'the other side closed the connection' }
 const CUT_SHORT: StreamEnd = { why: 'broken', detail: 'the connection is gone (ECONNRESET)' }
 
-/** What both ends of a TCP connection need. */
 export interface ByteEndDeps {
   readonly schedule: Schedule
   readonly connection: Connection
@@ -41,7 +40,7 @@ abstract class ByteEnd implements ByteStream, ConnectionEnd {
     this.remote = remote
   }
 
-  /** After a close this end still reads what arrives, and drops it. */
+  /** Whether data can be delivered. A closed end stays ready, and discards what arrives. */
   get ready(): boolean {
     return this.ended || !this.paused
   }
@@ -85,7 +84,7 @@ abstract class ByteEnd implements ByteStream, ConnectionEnd {
     this.handler?.drained()
   }
 
-  /** Sends what was written before, for a limited time. Data that still arrives is dropped. */
+  /** Closes this end. Pending writes are flushed for a limited time, and incoming data is dropped. */
   protected finish(why: string): void {
     if (this.ended) return
     this.schedule.post(1, this.incarnation, () => this.handler?.closed(why))
@@ -101,12 +100,12 @@ abstract class ByteEnd implements ByteStream, ConnectionEnd {
   }
 }
 
-/** The connecting end. */
+/** The end that initiated the connection. */
 export class ConnectorEnd extends ByteEnd {
   constructor(deps: ByteEndDeps, handler: ByteHandler) {
     super(deps)
     this.handler = handler
-    // The last packet of the handshake arrives before any data.
+    // Send an empty packet as the handshake's final ACK, which arrives before any data.
     this.out.send([])
   }
 
@@ -125,7 +124,7 @@ export class ConnectorEnd extends ByteEnd {
   }
 }
 
-/** The accepting end. */
+/** The end that accepted the connection. */
 export class ListenerEnd extends ByteEnd {
   private readonly listening: Listening
   private readonly accept: (stream: ByteStream) => ByteHandler
@@ -152,7 +151,7 @@ export class ListenerEnd extends ByteEnd {
     this.schedule.post(1, this.incarnation, () => this.opened())
   }
 
-  /** Like a socket, it reads into the memory that the handler offered after the previous chunk. */
+  /** Delivers a chunk. Like a real socket, it fills the buffer that the handler offered after the previous chunk. */
   private deliver(handler: ByteHandler, bytes: Uint8Array): void {
     const target = this.readTarget?.subarray(0, bytes.length)
     const fits = target?.length === bytes.length

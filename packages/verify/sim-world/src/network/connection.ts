@@ -9,7 +9,7 @@ import type { Slab } from './slab.ts'
 
 /** One end of a stream. */
 export interface ConnectionEnd extends PipeEnd {
-  /** True if the handler is not called any more. */
+  /** Whether this end is closed, so that its handler gets no more calls. */
   readonly ended: boolean
   /** Called at the connecting end when the handshake is complete. */
   connected(): void
@@ -41,9 +41,9 @@ interface Side {
   readonly process: Process
   readonly end: ConnectionEnd
   readonly out: Pipe
-  /** The process has closed it, or has died. */
+  /** Whether the process has closed the socket or died. */
   gone: boolean
-  /** Whether the keepalive has closed it. */
+  /** Whether a keepalive timeout has closed the socket. */
   timedOut: boolean
 }
 
@@ -53,7 +53,7 @@ const GONE: StreamEnd = { why: 'broken', detail: 'the connection to the other si
 const BROKEN: StreamEnd = { why: 'broken', detail: 'the connection broke' }
 const RESET: StreamEnd = { why: 'broken', detail: 'the other side was restarted (ECONNRESET)' }
 const SILENT: StreamEnd = { why: 'broken', detail: 'no sign of life from the other side' }
-/** The keepalive closes a connection between nodes that was silent for a time between these bounds. */
+/** The range of the keepalive timeout, after which a silent connection between nodes is closed. */
 const KEEPALIVE_MIN_S = 3
 const KEEPALIVE_MAX_S = 8
 
@@ -69,7 +69,7 @@ export class Connection {
   private readonly name: string
   private readonly deps: ConnectionDeps
   private broken = false
-  /** One machine was restarted and does not know the connection any more. It responds to the next packet with a reset. */
+  /** Whether one machine has rebooted and forgotten the connection, so that it resets it on the next packet. */
   private resets = false
   private silentS = 0
   private readonly keepaliveS: number
@@ -97,7 +97,7 @@ export class Connection {
     return this.far === null ? [this.near.process] : [this.near.process, this.far.process]
   }
 
-  /** An end is ready to receive again. */
+  /** Called when an end is ready to receive again. */
   ready(end: ConnectionEnd): void {
     const carries = this.near.end === end ? this.far?.out : this.near.out
     carries?.release(0)
@@ -108,7 +108,7 @@ export class Connection {
     this.there.carry(this.deps.wire, this.synArrives)
   }
 
-  /** An end is closed. What it sent before still arrives. */
+  /** Called when an end closes. Data that it has already sent still arrives. */
   onEndClosed(end: ConnectionEnd): void {
     const side = this.near.end === end ? this.near : this.far
     if (side === null || side.gone) return
@@ -116,7 +116,7 @@ export class Connection {
     if (this.near.gone && this.far?.gone !== false) this.deps.forget(this)
   }
 
-  /** A process closes its socket at once. Data that it has not sent yet is lost. */
+  /** Closes an end immediately, dropping its unsent data. */
   abort(end: ConnectionEnd): void {
     this.closeSide(this.near.end === end ? this.near : this.far, GONE)
   }
@@ -131,7 +131,7 @@ export class Connection {
     else this.there.carry(this.near.process.incarnation, () => this.near.end.onEnd(BROKEN))
   }
 
-  /** A process has died. Its machine closes the sockets, unless it has lost its power, too. */
+  /** Called when a process dies. Its sockets are closed, unless the machine has lost power too. */
   died(process: Process): void {
     for (const side of [this.near, this.far]) {
       if (side?.process !== process) continue
@@ -146,7 +146,7 @@ export class Connection {
     }
   }
 
-  /** A machine that lost its power has it again. */
+  /** Called when a machine regains power. */
   rebooted(host: Host): void {
     for (const side of [this.near, this.far]) {
       if (side === null || side.process.host !== host || !side.process.incarnation.over) continue
@@ -215,7 +215,7 @@ export class Connection {
     this.near.end.onEnd({ why: 'broken', detail: `nobody listens at ${host}:${port} (ECONNREFUSED)` })
   }
 
-  /** Data was sent to an end that does not exist any more. */
+  /** Called when data is sent to an end that no longer exists. */
   private onUndeliverable(): void {
     if (!this.resets || this.broken) return
     this.broken = true

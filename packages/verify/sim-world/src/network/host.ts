@@ -9,7 +9,7 @@ export type Kind = 'peer' | 'bytes'
 export interface Listening {
   readonly kind: Kind
   readonly process: Process
-  /** False after it was closed. Connections that were not accepted by then are refused. */
+  /** False once the port is closed. Connections that are still pending are then refused. */
   open: boolean
   /** Creates the accepting end of a new connection. */
   readonly answer: Answer

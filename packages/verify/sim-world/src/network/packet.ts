@@ -8,7 +8,7 @@ export interface StreamEnd {
 export interface Packet {
   /** The sender's buffers. Empty once the kernel has copied them into `bytes`. */
   parts: readonly Uint8Array[]
-  /** The copy of all parts. */
+  /** The kernel's copy of `parts`, concatenated. */
   bytes: Uint8Array
   readonly length: number
   readonly written: (() => void) | undefined
@@ -18,7 +18,7 @@ export interface Packet {
 
 export const NOTHING = new Uint8Array(0)
 
-/** The end of the stream. */
+/** Creates the packet that ends a stream. */
 export function endPacket(streamEnd: StreamEnd): Packet {
   return { parts: [], bytes: NOTHING, length: 0, written: undefined, streamEnd, atUs: 0 }
 }

@@ -7,14 +7,13 @@ import type { Listening } from './host.ts'
 import type { StreamEnd } from './packet.ts'
 import type { Pipe } from './pipe.ts'
 
-// As in production.
+// These values match the production implementation.
 const HIGH_WATER_BYTES = 256 * 1024
 const LOW_WATER_BYTES = 32 * 1024
 const OPEN_TIMEOUT_US = 5_000_000
 const LINGER_US = 1_000_000
 const CANCELLED: StreamEnd = { why: 'broken', detail: 'the connection to the peer is gone' }
 
-/** What both ends of a stream between nodes need. */
 export interface PeerEndDeps {
   readonly schedule: Schedule
   readonly connection: Connection
@@ -78,13 +77,13 @@ abstract class PeerEnd implements PeerStream, ConnectionEnd {
     this.connection.onEndClosed(this)
   }
 
-  /** Calls the handler in a later event, also if the handler's own process closed the stream. */
+  /** Reports a local close to the handler. Like a remote close, it is reported in a later event. */
   protected closedHere(reason: string): void {
     this.schedule.post(1, this.incarnation, () => this.handler?.closed('local', reason))
   }
 }
 
-/** The connecting end. */
+/** The end that opened the stream. */
 export class OpenerEnd extends PeerEnd {
   private opened = false
   private readonly timeout: Timer
@@ -100,7 +99,7 @@ export class OpenerEnd extends PeerEnd {
 
   take(bytes: Uint8Array): void {
     if (this.ended) return
-    // Production recycles only large frames. Here any use of a recycled frame shows.
+    // Overwrite every recycled frame, to expose use after recycling. Production recycles only large frames.
     if (this.connection.dial.lane === 'replication') onRecycle(bytes, () => bytes.fill(0xdd))
     if (this.opened) return this.handler?.frame(bytes)
     this.opened = true
@@ -108,7 +107,7 @@ export class OpenerEnd extends PeerEnd {
     this.handler?.opened(bytes)
   }
 
-  /** Sends the rest of the data after a close, for a limited time. */
+  /** Closes the stream, and flushes pending data for a limited time. */
   close(reason: string): void {
     if (this.ended) return
     this.closedHere(reason)
@@ -134,11 +133,11 @@ export class OpenerEnd extends PeerEnd {
   }
 }
 
-/** The accepting end. */
+/** The end that accepted the stream. */
 export class AcceptorEnd extends PeerEnd {
   private readonly listening: Listening
   private readonly accept: (hello: Uint8Array, lane: Lane, stream: PeerStream) => Accepted | Refusal
-  /** Frames that were sent inside of `accept`. They follow the hello. */
+  /** Frames sent during `accept`, which are held back until the hello has been sent. */
   private early: Uint8Array[] | null = []
 
   constructor(deps: PeerEndDeps, listening: Listening, accept: AcceptorEnd['accept']) {

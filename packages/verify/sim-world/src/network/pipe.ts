@@ -13,11 +13,10 @@ const ONE_IN_IS_CUT = 8
 const ONE_IN_IS_JOINED = 2
 /** The rest of a split chunk arrives within this time. */
 const CUT_US = 300
-/** One in this many writes is copied only after the call has returned, within `WAIT_US`. */
+/** One in this many writes is copied up to `WAIT_US` after the call returns, instead of immediately. */
 const ONE_IN_WAITS = 8
 const WAIT_US = 100
 
-/** One end of a pipe. */
 export interface PipeEnd {
   readonly incarnation: Incarnation
   /** Whether data may be delivered now. */
@@ -28,7 +27,6 @@ export interface PipeEnd {
   sent(): void
 }
 
-/** What a pipe needs. */
 export interface PipeDeps {
   readonly schedule: Schedule
   readonly link: Link
@@ -37,7 +35,9 @@ export interface PipeDeps {
   readonly lane: string
   /** Provides the receiver's buffers. */
   readonly slab: Slab
-  /** A byte stream: chunks may be split and joined. Otherwise each message arrives as it was sent. */
+  /**
+   * Whether this is a byte stream, whose chunks may be split and merged. Otherwise message boundaries are preserved.
+   */
   readonly chunked: boolean
   /** Called when a message is lost and not retransmitted. */
   readonly lost: () => void
@@ -45,23 +45,29 @@ export interface PipeDeps {
   readonly onUndeliverable: () => void
 }
 
-/** One direction of a stream. It delivers in order, with delays and flow control, and nothing while the link is partitioned. */
+/**
+ * One direction of a stream. It delivers in order, with delays and flow control, and stalls while the link is
+ * partitioned.
+ */
 export class Pipe {
   /** Bytes that wait in the sending process until the window has room. */
   queuedBytes = 0
   from: PipeEnd | null = null
-  /** Null until the connection was accepted. */
+  /** The receiving end, or null until the connection is accepted. */
   to: PipeEnd | null = null
   private readonly deps: PipeDeps
   private queue: Packet[] = []
-  /** Data that was sent and not delivered yet. There is an event at the arrival time of each packet, unless the receiver was not ready then. */
+  /**
+   * The packets sent but not yet delivered. Each has an event at its arrival time, unless it is waiting for the
+   * receiver to become ready.
+   */
   private inFlight: Packet[] = []
   private unackedBytes = 0
   /** Received bytes whose acknowledgement waits for a partition to heal. */
   private owedBytes = 0
   private lastUs = 0
   private open = false
-  /** The receiving socket is closed. */
+  /** Whether the receiving socket is closed, so that data is dropped. */
   private isDiscarding = false
   private pumping = false
 
@@ -74,7 +80,7 @@ export class Pipe {
     return this.unackedBytes > 0
   }
 
-  /** The connection was accepted: queued data is sent. */
+  /** Starts sending the queued data once the connection is accepted. */
   connect(): void {
     this.open = true
     this.flush()
@@ -96,13 +102,16 @@ export class Pipe {
     if (!this.pumping) this.flush()
   }
 
-  /** The sending process has closed its socket: queued data is lost; what the kernel has is sent, then the end of the stream. */
+  /**
+   * Closes the sending side. Data still queued in the process is lost. Data in the kernel is delivered, followed by the
+   * end of the stream.
+   */
   hangUp(streamEnd: StreamEnd): void {
     this.stopSending()
     this.addInFlight(endPacket(streamEnd), this.deps.link.delayUs())
   }
 
-  /** Does the same if data is still queued. */
+  /** Calls `hangUp` if data is still queued. */
   giveUp(streamEnd: StreamEnd): void {
     if (this.queue.length > 0) this.hangUp(streamEnd)
   }
@@ -114,7 +123,7 @@ export class Pipe {
     this.open = false
   }
 
-  /** The connection broke. The first part of the data in flight may still arrive. */
+  /** Breaks the pipe. A prefix of the in-flight data may still arrive. */
   sever(streamEnd: StreamEnd, survivesPercent: number): void {
     const { random } = this.deps.link
     const kept = this.inFlight.findIndex(() => random.below(100) >= survivesPercent)
@@ -122,7 +131,9 @@ export class Pipe {
     this.hangUp(streamEnd)
   }
 
-  /** The sending process has reset its socket, so the kernel does not retransmit what a partition has held up. */
+  /**
+   * Resets the sending socket. Data that a partition has held up is lost, because the kernel no longer retransmits it.
+   */
   reset(streamEnd: StreamEnd): void {
     this.sever(streamEnd, this.deps.link.isPartitioned ? 0 : 100)
   }
@@ -133,7 +144,7 @@ export class Pipe {
     this.inFlight = []
   }
 
-  /** The receiver is ready again, or the partition has healed. Everything that was due arrives now. */
+  /** Delivers the overdue packets, once the receiver is ready again or the partition has healed. */
   release(delayUs: number): void {
     const atUs = this.deps.schedule.nowUs + delayUs
     for (const packet of this.inFlight) {
@@ -155,7 +166,9 @@ export class Pipe {
     while (this.open && this.queue.length > 0 && this.unackedBytes < WINDOW_BYTES) this.transmit(this.next())
   }
 
-  /** A kernel takes a large write in pieces, so the receiver may get only the first of them. */
+  /**
+   * Takes the next packet from the queue. Large writes are split as in a kernel, so the receiver may get only a prefix.
+   */
   private next(): Packet {
     const first = this.queue.shift() as Packet
     if (!this.deps.chunked || first.length <= CHUNK_BYTES) return first
@@ -227,7 +240,7 @@ export class Pipe {
     return bytes.subarray(0, size)
   }
 
-  /** Splits often within the first bytes, because protocols have their length fields there. */
+  /** Picks where to split a chunk. Favors the first few bytes, where protocols have their length fields. */
   private cutAt(length: number): number {
     const { random } = this.deps.link
     return 1 + random.below(random.below(2) === 0 ? Math.min(8, length - 1) : length - 1)

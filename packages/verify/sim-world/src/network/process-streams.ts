@@ -80,7 +80,7 @@ export class SimPeers implements Peers {
     else this.sockets.schedule.post(1, this.process.incarnation, () => done('unknown'))
   }
 
-  /** The stream to an invalid address: it closes without ever opening. */
+  /** Returns a stream for an invalid address, which closes without ever opening. */
   private broken(detail: string, handler: PeerHandler): PeerStream {
     let ended = false
     const end = (why: 'local' | 'broken', text: string): void => {
@@ -131,7 +131,7 @@ export class SimStreams implements ByteStreams {
     return connector as unknown as ConnectorEnd
   }
 
-  /** The stream to an invalid address: it closes without ever opening. */
+  /** Returns a stream for an invalid address, which closes without ever opening. */
   private unconnected(remote: string, problem: string, handler: ByteHandler): ByteStream {
     const later = (run: () => void): void => void this.sockets.schedule.post(1, this.process.incarnation, run)
     later(() => handler.closed(problem))

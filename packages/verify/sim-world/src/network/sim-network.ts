@@ -10,7 +10,6 @@ import { SimPeers, SimStreams } from './process-streams.ts'
 import type { Seen, Sockets } from './process-streams.ts'
 import { Slab } from './slab.ts'
 
-/** What a network needs. */
 export interface NetworkDeps {
   readonly schedule: Schedule
   readonly random: Random
@@ -102,7 +101,7 @@ export class SimNetwork implements Network, ConnectionDeps, Sockets {
     for (const connection of this.connections) connection.rebooted(host)
   }
 
-  // Called by connections and processes.
+  // The methods below are called by connections and processes.
 
   host(name: string): Host {
     return getOrInsert(this.hosts, name, () => new Host(name))

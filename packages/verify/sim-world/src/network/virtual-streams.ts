@@ -71,7 +71,7 @@ export class ClientEnd {
     this.leave()
   }
 
-  /** The data leaves the process. The server must not have changed the buffers since it wrote them. */
+  /** Completes the pending writes, and checks that the server has not modified their buffers. */
   private leave(): void {
     for (const { parts, copies, written } of this.leaving.splice(0)) {
       for (const [at, copy] of copies.entries())

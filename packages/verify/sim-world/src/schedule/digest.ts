@@ -1,6 +1,6 @@
 import { crc32 } from 'node:zlib'
 
-/** For fewer bytes a loop is faster than a call of zlib. */
+/** Below this size, a plain loop is faster than calling zlib. */
 const LOOP_BYTES = 48
 /** The number of strings whose hashes are cached. */
 const KNOWN_WORDS = 1024
@@ -21,14 +21,13 @@ export class Digest {
     this.second = Math.imul(((second << 13) | (second >>> 19)) + value, 0x85ebca6b) | 0
   }
 
-  /** Adds a number with all its bits. */
+  /** Hashes all 64 bits of a double. */
   number(value: number): void {
     this.float[0] = value
     this.word(this.halves[0] as number)
     this.word(this.halves[1] as number)
   }
 
-  /** Adds a string. */
   text(text: string): void {
     let hash = this.words.get(text)
     if (hash === undefined) {
@@ -38,7 +37,6 @@ export class Digest {
     this.word(hash)
   }
 
-  /** Adds all bytes. */
   bytes(bytes: Uint8Array): void {
     this.word(bytes.length)
     if (bytes.length >= LOOP_BYTES) return this.word(crc32(bytes))

@@ -5,9 +5,9 @@ import type { SimSchedule } from './schedule.ts'
 /** Yields to the real event loop after this many events. */
 const EVENTS_PER_YIELD = 20_000
 
-/** When `drive` stops: at the first of these conditions. */
+/** The stop conditions of `drive`. The first that is met ends it. */
 export interface DriveOptions {
-  /** A virtual time. */
+  /** The virtual time at which to stop. */
   readonly untilUs?: number
   /** Stops the drive if it returns true. Called before every event. */
   readonly until?: () => boolean
@@ -21,9 +21,10 @@ export interface DriveOptions {
 export type DriveEnd = 'until' | 'time' | 'events' | 'idle'
 
 /**
- * Runs the events of a schedule, each followed by its microtasks. Simulated code that asks for real time, randomness or I/O throws, and `drive` rejects with
- * that error even if the code caught it. Rejects with `Violation`, or with `UncaughtError` for any other exception of an event. The schedule can be
- * driven further after that.
+ * Runs a schedule's events, each followed by its microtasks. Rejects with `Violation`, or with `UncaughtError` if an
+ * event throws anything else. The schedule can still be driven afterwards.
+ *
+ * Using real time, randomness or I/O in simulated code makes `drive` reject, even if that code catches the error.
  */
 export function drive(schedule: SimSchedule, options: DriveOptions = {}): Promise<DriveEnd> {
   return withGuard(async (guard) => {

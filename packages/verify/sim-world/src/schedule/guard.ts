@@ -4,7 +4,7 @@ import { promiseHooks } from 'node:v8'
 
 const require = createRequire(import.meta.url)
 
-/** The property of `process` that holds the guard. There is only one, because it replaces global functions. */
+/** The property of `process` that holds the guard. The guard is a singleton, because it replaces global functions. */
 const GUARD_PROPERTY = 'millraceSimulationGuard'
 
 /** A global function that the guard has replaced. */
@@ -16,7 +16,7 @@ interface Replaced {
 
 type AnyFunction = (...parameters: unknown[]) => unknown
 
-/** The functions that give real time, real randomness or real I/O: a prefix for messages, the object, and the names. */
+/** Lists the functions for real time, randomness and I/O, as [message prefix, owner object, function names]. */
 function forbiddenGlobals(): [string, object, readonly string[]][] {
   const crypto = require('node:crypto') as object
   const timers = require('node:timers') as object
@@ -33,7 +33,7 @@ function forbiddenGlobals(): [string, object, readonly string[]][] {
   ]
 }
 
-/** Installs the guard while `run` lasts. A call inside of another one uses the same guard. */
+/** Installs the guard for the duration of `run`. Nested calls share it. */
 export async function withGuard<T>(run: (guard: Guard) => Promise<T>): Promise<T> {
   const installed = (process as unknown as Record<string, Guard | undefined>)[GUARD_PROPERTY]
   if (installed !== undefined) return run(installed)
@@ -47,8 +47,8 @@ export async function withGuard<T>(run: (guard: Guard) => Promise<T>): Promise<T
 }
 
 /**
- * Makes functions that give real time, randomness or I/O throw while simulated code runs. It also counts promises, so that `drive` waits for microtasks
- * only if there are any.
+ * Makes real time, randomness and I/O throw in simulated code. Also counts promises, so that `drive` drains microtasks
+ * only when needed.
  */
 export class Guard {
   /** True while simulated code runs. */
@@ -57,7 +57,6 @@ export class Guard {
   promises = 0
   /** The first error of a replaced function. It is kept because simulated code may have caught it. */
   caught: Error | null = null
-  /** Whether `drive` runs. */
   driving = false
   private readonly replaced: Replaced[] = []
   private readonly nextTick = process.nextTick.bind(process)
@@ -104,7 +103,10 @@ export class Guard {
     })
   }
 
-  /** Test runners put their own `process.nextTick` back while a simulation runs, so assignments have no effect. */
+  /**
+   * Replaces a global, and ignores later assignments to it, because test runners reinstall their own `process.nextTick`
+   * mid-run.
+   */
   private replace(owner: object, name: string, value: unknown): void {
     this.replaced.push({ owner, name, before: Object.getOwnPropertyDescriptor(owner, name) })
     Object.defineProperty(owner, name, { get: () => value, set: () => {}, configurable: true, enumerable: true })
@@ -127,10 +129,14 @@ export class Guard {
     this.replace(globalThis, 'Date', GuardedDate)
   }
 
-  /** Calls from Node's own code are allowed: its synchronous codecs use `nextTick` to clean up after bad input. */
+  /**
+   * Throws if simulated code called a forbidden function. Node's internals are exempt, because its synchronous codecs
+   * call `nextTick` after bad input.
+   */
   private readonly check = (what: string): void => {
     if (!this.armed) return
-    // The frames are this function, the replaced function and its caller. The stack of an error cannot be used, because test runners rewrite it.
+    // Skip two frames (this function and the replaced function) to find the caller. `Error.stack` is unusable, because
+    // test runners rewrite it.
     const caller = getCallSites(3)[2]
     if (caller?.scriptName.startsWith('node:')) return
     const error = new Error(`${what} was called while a simulation ran, ${formatCallSite(caller)}`)

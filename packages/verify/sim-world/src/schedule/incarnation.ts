@@ -11,11 +11,10 @@ export interface Queued {
 
 /** What an incarnation needs from its schedule. */
 export interface IncarnationOwner {
-  /** An event was cancelled before it ran. */
+  /** Called when an event is cancelled before it runs. */
   cancelled(): void
 }
 
-/** The state of an incarnation. */
 export class SimIncarnation implements Incarnation {
   readonly name: string
   /** The hash of the name, for the digest. */
@@ -26,7 +25,7 @@ export class SimIncarnation implements Incarnation {
   waiting: SimEvent[] = []
   /** Callbacks for the end of the turn. */
   ends: (() => void)[] = []
-  /** Whether the end of the turn is already planned, after this event or as an event of its own. */
+  /** Whether the end-of-turn callbacks are already scheduled, after the current event or as a separate event. */
   endsTurn = false
   private readonly owner: IncarnationOwner
   private last: (() => void)[] = []
@@ -59,7 +58,7 @@ export class SimIncarnation implements Incarnation {
   }
 }
 
-/** Thrown when a node stops itself, to leave its code at once. `process.exit` does that in production. */
+/** Thrown to unwind the stack when a node stops itself, in place of production's `process.exit`. */
 export class IncarnationEnded extends Error {
   constructor(incarnation: Incarnation, cause: unknown) {
     super(`${incarnation.name} stopped itself`, { cause })
@@ -80,14 +79,14 @@ export class UncaughtError extends Error {
   }
 }
 
-/** An event and the timer that cancels it. */
+/** A scheduled event, which is also the `Timer` that cancels it. */
 export class SimEvent implements Timer, Queued {
   atUs: number
   tie: number
   order: number
   readonly incarnation: SimIncarnation
   readonly lane: string | undefined
-  /** Null after it ran or was cancelled. */
+  /** The callback, or null once the event has run or was cancelled. */
   run: (() => void) | null
 
   // oxlint-disable-next-line max-params -- one per event: no object for the parameters.

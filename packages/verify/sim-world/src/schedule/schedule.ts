@@ -5,18 +5,20 @@ import { Digest, fnv1a, finalize } from './digest.ts'
 import { SimEvent, IncarnationEnded, type IncarnationOwner, SimIncarnation, UncaughtError } from './incarnation.ts'
 import { EventQueue } from './event-queue.ts'
 
-/** A callback at the end of a turn may register another one. After this many rounds the rest waits for the next turn, as in production. */
+/**
+ * End-of-turn callbacks may register further callbacks. After this many rounds, the rest wait for the next turn, as in
+ * production.
+ */
 const ROUNDS_PER_TURN = 16
 /** How long the callbacks at the end of a turn may be delayed. */
 const LONG_TURN_US = 2000
-/** Cancelled events are removed from the queue if there are more than this, and more than half of the queue. */
+/** Cancelled events are purged once they exceed both this count and half of the queue. */
 const SWEEP_FROM = 1000
 
-/** Options of a schedule. */
 export interface ScheduleOptions {
   /**
-   * In how many of 100 turns other events run before the callbacks at the end of the turn, as in Node when several sockets are ready at once. The
-   * process may also die before these callbacks. The default is 10.
+   * The percentage of turns in which other events run before the end-of-turn callbacks, as in Node when several sockets
+   * are ready. The process may die in between. Default 10.
    */
   readonly longTurnPercent?: number
   /** Receives everything that is added to the digest. Use it to find the first difference between two runs. */
@@ -107,8 +109,8 @@ export class SimSchedule implements Schedule, IncarnationOwner {
   }
 
   /**
-   * All events that waited are due now. Events of one lane keep their order; otherwise the order is random. In half of the cases the events without a
-   * lane, mostly timers, run first, as in an event loop that continues after a pause.
+   * Resumes a paused incarnation. Its waiting events become due now, in random order except within a lane. Half of the
+   * time, events without a lane (mostly timers) run first, as in a real event loop after a pause.
    */
   resume(incarnation: Incarnation): void {
     const own = incarnation as SimIncarnation
@@ -137,7 +139,7 @@ export class SimSchedule implements Schedule, IncarnationOwner {
       else if (incarnation.paused) incarnation.waiting.push(event)
       else if (!incarnation.over) {
         event.run = null
-        // `pass` may have skipped the time of an event.
+        // Never move time backward: `pass` may have advanced it beyond this event.
         this.nowUs = Math.max(this.nowUs, event.atUs)
         this.turn(incarnation, run)
         return true
@@ -145,7 +147,7 @@ export class SimSchedule implements Schedule, IncarnationOwner {
     }
   }
 
-  /** Runs code of an incarnation at once, as an event of its own. Called inside of an event it is a part of that event. */
+  /** Runs code of an incarnation immediately, as a new event or as part of the current event. */
   runNow(incarnation: Incarnation, run: () => void): void {
     if (incarnation.over) return
     if (this.running) run()
@@ -171,7 +173,7 @@ export class SimSchedule implements Schedule, IncarnationOwner {
     this.trace?.(`${this.nowUs} ${incarnation.name}`)
     this.running = true
     this.call(incarnation, run)
-    // The callbacks of one incarnation may register callbacks of another one.
+    // The list can grow during the loop, because a callback may register callbacks for another incarnation.
     for (let at = 0; at < this.ending.length; at++) this.endTurn(this.ending[at] as SimIncarnation)
     this.ending.length = 0
     this.running = false

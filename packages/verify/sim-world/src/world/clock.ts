@@ -6,7 +6,7 @@ export const EPOCH_MS = 1_767_225_600_000
 
 /** How the clocks of a machine differ from virtual time. */
 export interface ClockErrors {
-  /** Microseconds by which the monotonic clock is ahead after one second. */
+  /** How many microseconds the monotonic clock gains per second. */
   readonly driftPpm?: number
   readonly wallOffsetMs?: number
 }
@@ -83,7 +83,6 @@ export class ProcessClock implements Clock {
     return this.machine.wallMs()
   }
 
-  /** How much virtual time must pass until the monotonic clock has advanced by `byUs` at its present rate. */
   trueUs(byUs: number): number {
     return this.machine.trueUs(byUs)
   }

@@ -15,7 +15,7 @@ export class SimCompute implements Compute {
     this.random = random
   }
 
-  /** Reads the bytes only when the result is due. A caller that reuses the buffer too early therefore gets a wrong result. */
+  /** Reads the input only when the result is due, to expose callers that reuse the buffer too early. */
   inflate(codec: Codec, bytes: Uint8Array, limit: number, done: Done<Uint8Array>): void {
     this.schedule.post(5 + this.random.below(200) + bytes.length / 50, this.incarnation, () =>
       inflateBlocking(codec, bytes, limit, done),

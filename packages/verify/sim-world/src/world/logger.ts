@@ -3,7 +3,7 @@ import type { LogFields, Logger } from '@millrace/base'
 /** Receives each line of a node's log. */
 export type LogSink = (level: 'info' | 'warn' | 'error', text: string) => void
 
-/** A node's log as text, from `info` on, as in production. */
+/** Formats a node's log as text, at level `info` and above as in production. */
 export class SimLogger implements Logger {
   private readonly sink: LogSink
   private readonly fields: LogFields

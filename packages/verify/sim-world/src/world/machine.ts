@@ -6,7 +6,7 @@ import type { SimSchedule } from '../schedule/schedule.ts'
 import { SimClock } from './clock.ts'
 import { simWorld } from './world.ts'
 
-/** A disk that never fails by itself. Of what was not synced, a power cut leaves a part. */
+/** A disk without random faults. A power cut still loses part of the unsynced data. */
 const FAULTLESS_DISK: DiskFaults = {
   delayMinUs: 50,
   delayMeanUs: 400,
@@ -22,12 +22,12 @@ const FAULTLESS_DISK: DiskFaults = {
 export interface VirtualMachineDeps {
   readonly schedule: SimSchedule
   readonly network: Network
-  /** For its disk. */
+  /** The random source of the machine's disk. */
   readonly random: Random
-  /** The id of its node, for the fault budget. */
+  /** The node's ID in the fault budget. */
   readonly node?: number
   readonly faults?: Partial<DiskFaults>
-  /** Without one, a test may damage the disk as it likes. */
+  /** Limits disk damage. If it is omitted, a test may damage the disk freely. */
   readonly faultBudget?: FaultBudget
 }
 
@@ -65,7 +65,7 @@ export class VirtualMachine {
     return simWorld({ ...process, schedule, network, incarnation, clock, storage })
   }
 
-  /** Kills the process. After a power cut only a part of what was not synced is left. */
+  /** Kills the process. With `power`, also cuts the power, which loses part of the unsynced data. */
   kill(power = false): void {
     if (this.incarnation === null) return
     this.deps.schedule.end(this.incarnation)

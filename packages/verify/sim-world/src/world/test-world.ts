@@ -8,13 +8,14 @@ import { VirtualTime } from './virtual-time.ts'
 /** The world of a class under test. */
 export interface TestWorld extends World {
   readonly time: VirtualTime
-  /** The test is the client at the other end. */
+  /** The server's connections, for which the test acts as the client. */
   readonly streams: VirtualStreams
   readonly log: MemoryLogger
 }
 
 /**
- * A world whose time the test moves. It has neither disk, peers nor Raft stores: a class that uses one throws, unless `overrides` provides it.
+ * Creates a world whose clock the test advances. Using its disk, peers or Raft stores throws, unless `overrides`
+ * provides them.
  */
 export function testWorld(
   overrides: Partial<Pick<World, 'disk' | 'peers' | 'raftStore' | 'random'>> = {},

@@ -2,7 +2,7 @@ import type { Random, Timer, Timers } from '@millrace/base'
 import type { Incarnation, Schedule } from '../interfaces.ts'
 import type { ProcessClock } from './clock.ts'
 
-/** A busy event loop runs a timer up to this much late. */
+/** Timers fire up to this much late, as in a busy event loop. */
 const LATE_US = 1000
 
 /** The timers of one process. They follow its own monotonic clock. */
@@ -20,7 +20,10 @@ export class SimTimers implements Timers {
     this.random = random
   }
 
-  /** A delay of 0 means the next turn of the event loop, in the order of the calls. It takes 1 µs, so that time advances even if a callback sets the next one. */
+  /**
+   * Timers with a delay of 0 run in the next turn, in call order. They take 1 µs, so that time advances even in an
+   * endless chain of them.
+   */
   after(delayUs: number, run: () => void): Timer {
     if (delayUs <= 0) return this.schedule.post(1, this.incarnation, run, this.incarnation.name)
     return new SimTimer(this, this.clock.monotonicUs() + Math.ceil(delayUs), run)
@@ -58,7 +61,7 @@ class SimTimer implements Timer {
     this.timer.cancel()
   }
 
-  /** The clock may run slower since the timer was set. Then the timer waits again. */
+  /** Fires the timer, or rearms it if the clock has slowed down since it was set. */
   private readonly wake = (): void => {
     if (this.timers.isDue(this.dueUs)) this.run()
     else this.timer = this.timers.arm(this.dueUs, this.wake)

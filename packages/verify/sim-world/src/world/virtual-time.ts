@@ -66,7 +66,9 @@ export class VirtualTime implements Clock, Timers {
     this.endOfTurnCallbacks.push(run)
   }
 
-  /** Runs code as a turn of the event loop: what it registers with `endOfTurn` runs after it. A turn inside another one ends with that one. */
+  /**
+   * Runs code as one event loop turn, followed by its `endOfTurn` callbacks. A nested turn ends with the outer turn.
+   */
   turn(run: () => void = () => {}): void {
     this.depth++
     try {
@@ -97,7 +99,7 @@ export class VirtualTime implements Clock, Timers {
     return this.runNext(Number.POSITIVE_INFINITY)
   }
 
-  /** Time passes while the process is paused: nothing runs. */
+  /** Advances the time without running anything, as if the process were paused. */
   sleep(ms: number): void {
     this.schedule.pass(this.nowUs + ms * 1000)
   }

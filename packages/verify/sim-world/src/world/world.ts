@@ -5,14 +5,13 @@ import { SimCompute } from './compute.ts'
 import { IncarnationEnded } from '../schedule/incarnation.ts'
 import { SimTimers } from './timers.ts'
 
-/** What the world of one process is made of. */
 export interface SimWorldDeps {
   readonly schedule: Schedule
   readonly incarnation: Incarnation
   /** The machine's name on the network. */
   readonly host: string
   readonly clock: SimClock
-  /** Not shared with other processes, so that a number drawn by one does not change what another draws. */
+  /** A random source for this process alone, so that its draws do not affect other processes. */
   readonly random: Random
   readonly storage: SimStorage
   readonly network: Network

@@ -17,7 +17,7 @@ export const FAULTLESS: DiskFaults = {
   garbagePercent: 20,
 }
 
-/** A fault budget that lets everything happen and remembers that it did. */
+/** A fault budget that allows all damage, and records it. */
 export class UnlimitedFaultBudget implements FaultBudget {
   damagedNodes: number[] = []
   expectsHalt = false
@@ -84,7 +84,7 @@ export class Bench {
     this.storage.faults = { ...FAULTLESS, ...faults }
   }
 
-  /** The process dies, with the machine or without it, and another one begins. */
+  /** Kills the process or cuts the power, then starts a new process. */
   restart(how: 'killed' | 'power-cut'): void {
     this.schedule.end(this.incarnation)
     if (how === 'killed') this.storage.killed()
@@ -104,7 +104,7 @@ export class Bench {
     return this.schedule.events > events
   }
 
-  /** The value that a call answers with; throws its error. */
+  /** Runs an asynchronous call to completion. Returns its result, or throws its error. */
   ask<T>(call: (done: Done<T>) => void): T {
     const answers: { error: IoError | null; value: T }[] = []
     call((error, value) => void answers.push({ error, value }))
@@ -119,7 +119,7 @@ export class Bench {
     return this.disk.openBlocking(path, how)
   }
 
-  /** A file as if it had always been there. */
+  /** Creates a file whose name and content are already durable. */
   put(path: string, content: Uint8Array): void {
     const directory = path.slice(0, path.lastIndexOf('/'))
     this.ask<void>((done) => this.disk.mkdir(directory, done))
@@ -169,7 +169,7 @@ export function bytes(text: string): Uint8Array {
   return new Uint8Array(Buffer.from(text, 'latin1'))
 }
 
-/** Whether the call fails with this code. */
+/** Returns the code of the error that the call throws, or null if it succeeds. */
 export function failure(call: () => unknown): string | null {
   try {
     call()
@@ -180,7 +180,7 @@ export function failure(call: () => unknown): string | null {
   return null
 }
 
-/** Which of these outcomes come about over many seeds. */
+/** Returns the distinct results of `run` over many seeds. */
 export function outcomes<T>(seeds: number, run: (seed: string) => T): Set<T> {
   return new Set(Array.from({ length: seeds }, (_, seed) => run(`seed ${seed}`)))
 }

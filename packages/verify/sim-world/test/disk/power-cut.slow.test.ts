@@ -3,7 +3,7 @@ import type { File, Volume } from '@millrace/base'
 import type { System } from '@millrace/runtime'
 import { Bench, bytes, failure, outcomes, SYSTEM_NAMES } from './fixture.ts'
 
-/** A disk with a file of which `a` is synced and `b` is not. */
+/** Creates a file that has synced `a` data followed by unsynced `b` data. */
 function halfSynced(system: System['name'], seed: string, faults = {}): Bench {
   const bench = new Bench(seed, { system, faults })
   bench.put('/d/f', bytes('aaaa'))

@@ -46,7 +46,7 @@ describe('A Raft store at a power cut', () => {
       expect(state.hardState === null).toBe(state.lastIndex === 0)
       return `${rounds} answered, ${state.lastIndex} there`
     })
-    // A round that was answered is there; what followed it in the next round may be there too.
+    // Acknowledged writes always survive. The next batch may survive too, but only as a whole.
     expect([...seen]).toEqual(expect.arrayContaining(['0 answered, 0 there', '0 answered, 3 there']))
     expect([...seen]).toEqual(expect.arrayContaining(['2 answered, 3 there', '2 answered, 4 there']))
     expect([...seen].filter((text) => /^0 answered, [124]/.test(text))).toEqual([])
@@ -130,7 +130,7 @@ describe('A Raft store that fails', () => {
 })
 
 describe('Damage of a Raft store', () => {
-  /** Damages the store, whatever else there is. */
+  /** Creates a Raft store, and injects this kind of damage into it. */
   function hurt(seed: string, kind: 'bit-rot' | 'misdirected-write' | 'lost-file' | 'lost-vote'): Bench {
     const bench = new Bench(seed)
     const store = bench.store()

@@ -11,7 +11,7 @@ function oldFile(seed: string): Bench {
   return bench
 }
 
-/** Replaces the file; the answer tells how it ended, null while it has not. */
+/** Starts replacing the file. `ended` is null until the call completes, and then holds its result. */
 function replace(bench: Bench): { readonly ended: { error: IoError | null } | null } {
   const answer: { ended: { error: IoError | null } | null } = { ended: null }
   replaceSmallFile(bench.disk, '/d', 'f', NEW.map(bytes))((error) => (answer.ended = { error }))

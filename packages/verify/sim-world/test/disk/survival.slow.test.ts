@@ -9,7 +9,10 @@ import { Bench, SYSTEM_NAMES } from './fixture.ts'
 const NAMES = ['a', 'b', 'c'] as const
 type Name = (typeof NAMES)[number]
 
-/** A step of a program. Syncs overlap with what follows: `pass` lets one event happen, `settle` waits for all answers. */
+/**
+ * A step of a random program. Syncs run concurrently with later steps. `pass` runs one event, and `settle` waits for
+ * all pending calls.
+ */
 type Step =
   | { readonly kind: 'append' | 'truncate' | 'write-at'; readonly name: Name; readonly size: number }
   | { readonly kind: 'sync' | 'create' | 'remove'; readonly name: Name }
@@ -33,25 +36,25 @@ function steps(...more: fc.WeightedArbitrary<Step>[]): fc.Arbitrary<Step[]> {
   return fc.array(one, { maxLength: 60, size: 'max' })
 }
 
-/** One byte of a file: what it is, and what it may be after a power cut. */
+/** One byte of a file: its current value, and the value required after a power cut. */
 interface Byte {
   now: number
-  /** Null: anything. */
+  /** The durable value, or null if a power cut may leave any value. */
   synced: number | null
 }
 
-/** What a sync covers: the bytes that it makes certain, and the smallest size of the file since its call. */
+/** The bytes that a sync makes durable, and the file's smallest size since the sync was called. */
 interface Covered {
   readonly bytes: readonly Byte[]
   lowest: number
 }
 
-/** A file as simply as can be: every byte by itself, and the least size that is left by a power cut. */
+/** A reference model of a file. It tracks each byte separately, and the minimum size that survives a power cut. */
 class NaiveFile {
   bytes: Byte[] = []
   certainSize = 0
   readonly covered: Covered[] = []
-  /** The content at the youngest sync that was answered. */
+  /** The file's content as of the latest completed sync. */
   platter: number[] = []
   private lastCovered = -1
 
@@ -73,7 +76,9 @@ class NaiveFile {
     return covered
   }
 
-  /** A byte that was replaced since is another object, and stays as uncertain as it was. */
+  /**
+   * Marks the covered bytes as durable. Bytes overwritten since the sync began are new objects, so they stay unsynced.
+   */
   synced(covered: Covered): void {
     for (const byte of covered.bytes) byte.synced = byte.now
     this.certainSize = Math.max(this.certainSize, covered.lowest)
@@ -85,11 +90,11 @@ class NaiveFile {
 }
 
 class NaiveDisk {
-  /** As programs see it. */
+  /** The directory as processes see it. */
   names = new Map<Name, NaiveFile>()
-  /** As the last sync of the directory left it. */
+  /** The directory as of its last sync. */
   platter = new Map<Name, NaiveFile>()
-  /** As the platter must have it: absent names are uncertain. */
+  /** What each name must refer to after a power cut. Names that are not in the map are uncertain. */
   certain = new Map<Name, NaiveFile | null>(NAMES.map((each) => [each, null]))
 
   changed(...names: Name[]): void {
@@ -102,7 +107,7 @@ class NaiveDisk {
   }
 }
 
-/** Runs the program on the simulated disk and on the naive one beside it. */
+/** Runs a random program on both the simulated disk and the reference model. */
 class Program {
   readonly bench: Bench
   readonly naive = new NaiveDisk()
@@ -132,7 +137,7 @@ class Program {
       case 'restart':
         return this.restart()
       case 'sync-folder':
-        // A sync does not cover names that change while it runs, so no other call may run.
+        // Wait for the sync, because it would not cover names that change while it runs.
         bench.ask<void>((done) => bench.disk.syncDir('/d', done))
         return naive.directorySynced()
       case 'create':
@@ -172,7 +177,7 @@ class Program {
       file.write(at, part)
       for (const byte of file.bytes.slice(at, at + part.length)) byte.synced = byte.now
       file.certainSize = file.bytes.length
-      // The other handle must learn of the new end, as a program's would.
+      // Force a reopen, so that the append handle sees the new end of the file.
       this.open.delete(file)
     }
   }
@@ -220,7 +225,7 @@ class Program {
     return new Uint8Array(size).fill(this.value)
   }
 
-  /** Before a power cut a program reads what it wrote, synced or not. */
+  /** Checks that reads return everything that was written, synced or not. */
   checkVisible(): void {
     for (const each of NAMES) {
       const expected = this.naive.names.get(each)
@@ -234,7 +239,7 @@ class Program {
     }
   }
 
-  /** On a disk where nothing survives that was not synced. */
+  /** Checks that exactly the synced content remains, for a disk that loses all unsynced data. */
   checkPlatter(): void {
     for (const each of NAMES) {
       const expected = this.naive.platter.get(each)

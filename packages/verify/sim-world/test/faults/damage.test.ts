@@ -4,7 +4,7 @@ import { FileContent } from '../../src/disk/file-content.ts'
 
 const SECTOR = 512
 
-/** A synced file of two pages, of which the first sector rotted; `seen`: its readers meet it at once. */
+/** Creates a synced two-page file with bit rot in its first sector. With `seen`, reads return the damage at once. */
 function corrupt(seen: boolean): FileContent {
   const content = new FileContent(1)
   content.write(0, new Uint8Array(8192).fill(7))

@@ -39,7 +39,7 @@ export function bench(seed = 'a', faults: Partial<NetworkFaults> = {}): Bench {
   return { run, network, pass }
 }
 
-/** The events at one end of a stream between nodes. */
+/** Records the events at one end of a stream between nodes. */
 export class PeerNotes implements PeerHandler {
   readonly events: string[] = []
   stream: PeerStream | null = null
@@ -72,7 +72,7 @@ export class PeerNotes implements PeerHandler {
   }
 }
 
-/** The events at one end of a byte stream. */
+/** Records the events at one end of a byte stream. */
 export class ByteNotes implements ByteHandler {
   readonly events: string[] = []
   readonly chunks: number[] = []

@@ -5,7 +5,10 @@ import { drive } from '../../src/schedule/drive.ts'
 import type { SimSchedule } from '../../src/schedule/schedule.ts'
 import { bench } from './bench.ts'
 
-/** What contract suites ask of a host, on virtual time. Something always happens: some rules count turns in which nothing else does. */
+/**
+ * Hosts the contract suites in virtual time. A heartbeat keeps events coming, because some tests count otherwise idle
+ * turns.
+ */
 function virtually(run: SimSchedule) {
   const heart = run.newIncarnation('heart')
   const beat = (): void => void run.post(1000, heart, beat)

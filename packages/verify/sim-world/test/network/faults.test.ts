@@ -4,7 +4,7 @@ import type { PeerPair } from './bench.ts'
 
 const SEEDS = ['one', 'two', 'three', 'four', 'five', 'six', 'seven', 'eight']
 
-/** What a probe of `a` by `b` finds, and how long it took. */
+/** Probes `a` from `b`, and returns the result and its duration. */
 function probed(pair: PeerPair): [string, number] {
   const before = pair.run.nowUs
   let found: [string, number] = ['nothing', 0]

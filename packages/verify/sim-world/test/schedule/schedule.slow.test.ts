@@ -9,7 +9,7 @@ function schedule(seed = 'a', longTurnPercent = 0): SimSchedule {
   return createSchedule(new SeededRandom(seed), { longTurnPercent })
 }
 
-/** Two incarnations that post to each other, so many events in all. */
+/** Runs two incarnations that post `count` events back and forth. */
 async function pingPong(seed: string, count: number): Promise<{ digest: string; events: number }> {
   const run = createSchedule(new SeededRandom(seed))
   const random = new SeededRandom(seed)

@@ -17,7 +17,7 @@ function schedule(): SimSchedule {
   return createSchedule(new SeededRandom('a'))
 }
 
-/** What contract suites ask of a host, on virtual time. */
+/** Hosts the contract suites in virtual time. */
 function virtually(run: SimSchedule) {
   return {
     until: async (condition: () => boolean, what: string) => {

@@ -1,7 +1,10 @@
-/** A state machine with a planted bug. A subclass changes its inputs or outputs; everything else comes from the real one. */
+/**
+ * A wrapper that plants a bug in a state machine. Subclasses alter its inputs or outputs, and delegate the rest to
+ * `inner`.
+ */
 export type Mutant<T> = new (inner: T) => T & { readonly inner: T }
 
-/** A class of state machines with a planted bug. */
+/** Returns the base class for state machines with a planted bug. */
 export function mutantBase<T extends object>(): Mutant<T> {
   class Delegate {
     readonly inner: T

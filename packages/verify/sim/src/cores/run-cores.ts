@@ -27,7 +27,7 @@ interface CoreSummary {
   readonly core: string
   seeds: number
   events: number
-  /** Processor time, because real time depends on what else runs on the machine. */
+  /** The CPU time used. Wall time would depend on the machine's other load. */
   cpuSeconds: number
   readonly failures: CoreFailure[]
 }

@@ -68,7 +68,7 @@ export class BatchList {
     )
   }
 
-  /** The offset up to which this list is the same as another one. */
+  /** Returns the offset up to which this list equals `other`. */
   commonPrefixEnd(other: BatchList): number {
     for (let at = 0; at < this.length; at++) {
       const base = this.bases[at] as number

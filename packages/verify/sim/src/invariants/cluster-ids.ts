@@ -11,11 +11,14 @@ export interface MachineDirectories {
 
 const MAX_BYTES = 4096
 
-/** There is one cluster: all log directories of all nodes have its id, which never changes after the first committed entry. */
+/**
+ * Checks that all log directories of all nodes have the same cluster ID, and that it never changes after the first
+ * commit.
+ */
 export class ClusterIds {
   private known: Uuid | null = null
 
-  /** Before `isBootstrapped` a cluster may vanish with the only disk that knew of it. */
+  /** Until the cluster is bootstrapped its ID may change, because the only disk that has the ID can be lost. */
   check(machines: readonly MachineDirectories[], isBootstrapped: boolean): void {
     let first = this.known
     for (const { host, storage, config } of machines)
@@ -33,7 +36,7 @@ export class ClusterIds {
   }
 }
 
-/** From Kafka's file with the ids of a log directory. */
+/** Reads the cluster ID from a log directory's `meta.properties`. */
 function readClusterId(storage: Pick<SimStorage, 'peek'>, path: string): Uuid | null {
   const bytes = new Uint8Array(MAX_BYTES)
   const length = storage.peek(`${path}/meta.properties`, 0, bytes)

@@ -26,7 +26,7 @@ import { TopicIncarnations } from './topic-incarnations.ts'
 import { tapPeers, tapRaftStores } from './taps.ts'
 import type { InvariantsOptions, Invariants } from './invariants.ts'
 
-/** One process of a node. */
+/** The checker's state for one process of a node. */
 interface NodeWatch {
   readonly incarnation: string
   readonly raft: RaftWatch
@@ -36,7 +36,7 @@ interface NodeWatch {
   replicaSteps: number
   pass: number
   readonly replicas: Map<ReplicaInspection, ReplicaWatch>
-  /** Its replica of the compacted topic, whose log is not compared with others. */
+  /** The node's replica of the compacted topic, whose log is not compared with other replicas. */
   compacted: ReplicaInspection | null
 }
 
@@ -108,7 +108,7 @@ export class ClusterInvariants implements Invariants {
     }
   }
 
-  // Processes.
+  // Process lifecycle.
 
   nodeSpawned(node: number, incarnation: string, world: World): World {
     const raft = this.raft.started(node)
@@ -158,7 +158,10 @@ export class ClusterInvariants implements Invariants {
     return this.topics.incarnations
   }
 
-  /** In the event in which a process stopped itself it may have written and acknowledged records, or have been in the middle of a truncation. */
+  /**
+   * Updates the model after a process stopped itself. In its last event, it may have written and acknowledged records,
+   * or begun a truncation.
+   */
   private lastEvent(watch: ReplicaWatch): void {
     const { mirror, model, replica } = watch
     if (mirror.next(replica.log) === 'on') mirror.follow(replica.log)
@@ -219,7 +222,8 @@ export class ClusterInvariants implements Invariants {
       () => `${watch.incarnation} ${COMPACTED_TOPIC} was quarantined: ${quarantined}`,
     )
     watch.compacted = compacted
-    // The coordinator may lead the partitions, too. So this comes when all replicas have been looked at.
+    // Check markers after all replicas were updated, because the coordinator's node may also lead the transaction's
+    // partitions.
     for (const ended of this.completed.splice(0)) this.partitions.checkMarkers(ended)
   }
 
@@ -263,7 +267,7 @@ export class ClusterInvariants implements Invariants {
   private detach(watch: NodeWatch): void {
     for (const [replica, known] of watch.replicas) {
       if (known.pass === watch.pass) continue
-      // In its last event it may have sent an acknowledgement, or have committed records.
+      // Update the model one last time, because the replica may have just acknowledged or committed records.
       if (replica.machine.role !== 'leader') known.model.followerAcks.followed(known)
       else if (known.mirror.next(replica.log) === 'on') {
         known.mirror.follow(replica.log)
@@ -353,7 +357,10 @@ export class ClusterInvariants implements Invariants {
   }
 }
 
-/** A read cannot distinguish a failed disk from a bad sector, so it may quarantine a log before a write takes the directory offline. */
+/**
+ * Whether a failed disk caused a quarantine. A read cannot tell it from a bad sector, so a log may be quarantined
+ * before a write takes the directory offline.
+ */
 function metFailedDisk(reason: string | null): boolean {
   return reason?.includes(DISK_FAILED) === true
 }

@@ -24,7 +24,7 @@ export class CoordinatedTransactions {
     while (reader.next()) if (reader.key !== null) this.take(reader.key, reader.value)
   }
 
-  /** Returns the transactions that are complete according to the batches since the last call. */
+  /** Returns the transactions that were completed in the batches read since the last call. */
   takeCompleted(): readonly EndedTransaction[] {
     const { completed } = this
     if (completed.length > 0) this.completed = []

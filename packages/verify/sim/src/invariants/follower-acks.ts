@@ -11,8 +11,10 @@ interface FollowerAck {
 }
 
 /**
- * What followers have acknowledged to which leader. A leader counts only acknowledgements of its own epoch (KIP-320), it waits for every replica in the
- * ISR (KIP-497), and a replica enters the ISR only with acknowledgements under its current broker epoch (KIP-903).
+ * Tracks followers' acknowledgements, to check three rules:
+ * - A leader counts only acknowledgements of its own epoch (KIP-320).
+ * - It waits for every replica in the ISR (KIP-497).
+ * - A replica joins the ISR only with acknowledgements from its current broker epoch (KIP-903).
  */
 export class FollowerAcks {
   private readonly name: string
@@ -22,7 +24,7 @@ export class FollowerAcks {
     this.name = name
   }
 
-  /** Call it after an event of a follower. */
+  /** Records what a follower has acknowledged. Call it after each of the follower's events. */
   followed({ replica, mirror, brokerEpoch }: ReplicaWatch): void {
     const { leaderEpoch, inspection } = replica.machine
     const { acknowledged } = inspection
@@ -33,13 +35,13 @@ export class FollowerAcks {
     else this.made.set(mirror.node, { leaderEpoch, brokerEpoch, end: acknowledged })
   }
 
-  /** Call it after an event of a leader. */
+  /** Checks the acknowledgements that a leader has counted. Call it after each of the leader's events. */
   counted({ replica, name }: ReplicaWatch): void {
     const { leaderEpoch, inspection } = replica.machine
     for (const { brokerId, brokerEpoch, durableEnd } of inspection.followerAcks) {
       if (durableEnd < 0) continue
       const made = this.made.get(brokerId)
-      // The follower may have a new leader or a new process, and this leader does not know it yet.
+      // Skip a follower that has moved on to a new leader or process, which this leader cannot know yet.
       if (made !== undefined && made.leaderEpoch > leaderEpoch) continue
       const same = made?.leaderEpoch === leaderEpoch
       if (same && made.brokerEpoch > brokerEpoch) continue
@@ -52,7 +54,7 @@ export class FollowerAcks {
     }
   }
 
-  /** Compares a decision of the controller with the ISR that the leader of that epoch considers possible, if its process runs. */
+  /** Checks the controller's new ISR against the leader's maximal ISR, if the leader is running. */
   decided(now: PartitionImage, old: PartitionImage, context: DecisionContext): void {
     const { leader } = context
     const maximal = leader?.replica.machine.inspection.maximalIsr ?? now.isr

@@ -14,25 +14,28 @@ export interface InvariantsOptions extends Files {
   readonly fsync?: boolean
   /** `unclean.leader.election.enable` in the properties of the nodes. The default is false. */
   readonly uncleanElection?: boolean
-  /** Topics besides `COMPACTED_TOPIC` whose replicas compact their logs. These are not compared with each other. */
+  /** Further compacted topics, besides `COMPACTED_TOPIC`. Their replicas' logs are not compared. */
   readonly compacted?: readonly string[]
-  /** The values of this topic's `min.insync.replicas` in requests that a controller may still execute. */
+  /** Returns the `min.insync.replicas` values of a topic's config requests that may still take effect. */
   readonly requestedMinimums?: (topic: string) => readonly number[]
   /** The virtual time. The default is always 0. */
   readonly nowUs?: () => number
-  /** Called when a partition continues under a leader that has lost committed records to disk damage, because no other replica was known to have them. */
+  /**
+   * Called when a leader takes over despite having lost committed records to disk damage, because no other replica was
+   * known to have them.
+   */
   readonly damageCost?: (partition: string) => void
-  /** Called after an unclean election that the topic allows, whenever a replica runs that may still have lost records. */
+  /** Called after a permitted unclean election, whenever a replica runs that may still hold the discarded records. */
   readonly allowedLoss?: (partition: string) => void
 }
 
 /** Further checks that build on the models of the partitions. */
 export interface PartitionObserver {
-  /** An entry of the metadata log was committed. */
+  /** Called when a metadata log entry is committed. */
   decided(entry: Uint8Array, image: ClusterImage, partitions: Iterable<PartitionModel>): void
-  /** A batch was read from a replica's files. The bytes are valid only during the call. */
+  /** Called for each batch read from a replica's files. The bytes are valid only during the call. */
   wrote(partition: PartitionModel, batch: Uint8Array): void
-  /** A replica has made a step. The watch still has the state before it. */
+  /** Called after each step of a replica, while `watch` still holds the previous state. */
   replicaRan(watch: ReplicaWatch): void
 }
 
@@ -41,35 +44,38 @@ export interface PartitionObserver {
  * `nodeSpawned`, `nodeStarted`, any number of `nodeRan`, `nodeEnded`.
  */
 export interface Invariants {
-  /** Set it before the first node starts. */
+  /** Additional checks. Set this before the first node starts. */
   observer: PartitionObserver | null
-  /** A process starts. Give it the returned world, which records what it writes to its Raft store and sends to its peers. */
+  /** Call when a process starts, and give it the returned world, which records its Raft writes and peer messages. */
   nodeSpawned(node: number, incarnation: string, world: World): World
-  /** `startNode` has returned the node. */
+  /** Call when `startNode` has returned. */
   nodeStarted(node: number, view: NodeView): void
-  /** An event of the node has ended, with the end of its turn and its microtasks. */
+  /** Call after each of the node's events, once its end-of-turn callbacks and microtasks have run. */
   nodeRan(node: number): void
-  /** The process has ended. Call it also if a machine without a process loses its power. */
+  /** Call when a process ends, and also when a stopped machine loses power. */
   nodeEnded(node: number, how: 'killed' | 'power-cut' | 'by-itself'): void
-  /** The disk of a stopped node was replaced by a backup. */
+  /** Call when a stopped node's disk is restored from a backup. */
   diskRestored(node: number): void
   /** The metadata as of the newest committed entry. */
   readonly image: ClusterImage
   /** All topics that ever existed, in the order of their creation. */
   readonly topicIncarnations: readonly TopicIncarnation[]
-  /** A producer has got the acknowledgement that the records below `end` are committed. */
+  /** Call when a producer is told that the records below `end` are committed. */
   acked(topic: string, partition: number, end: number): void
-  /** A consumer has read the record at `offset`. */
+  /** Call when a consumer has read the record at `offset`. */
   read(topic: string, partition: number, offset: number): void
-  /** A broker has reported to a client that it lacks records. */
+  /** Call when a broker tells a client that records are missing. */
   denied(denial: MissingOffsetReport): void
-  /** Whether a partition without ISR and ELR may wait for an operator: no record was ever committed, or all replicas that they had have lost data. */
+  /**
+   * Whether a partition with an empty ISR and ELR may wait for an operator. It may if nothing was ever committed, or
+   * all its last complete replicas have lost data.
+   */
   needsOperator(topicId: string, partition: number): boolean
   /** The offset up to which a node has compacted the first partition of a topic; 0 if it has no replica. */
   cleanedEnd(node: number, topic: string): number
   /** Describes which replica has an open transaction, or returns null if none has. */
   openTransaction(): string | null
-  /** Call it when nothing has happened for some time. Checks that the in-sync replicas are equal. */
+  /** Checks that the in-sync replicas are equal. Call it once the cluster is idle. */
   quiet(): void
   readonly counts: InvariantCounts
 }

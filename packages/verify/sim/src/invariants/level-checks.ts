@@ -15,10 +15,12 @@ const BROKER_RESOURCE = 4
 /** A snapshot is checked after a finalization, and at every index that is a multiple of this. */
 const SNAPSHOT_INTERVAL = 8
 
-/** Checks the format of a committed entry, which the image has just applied, and now and then that of a snapshot. */
+/**
+ * Checks that a just-applied entry uses the formats of the current metadata level. Occasionally checks a snapshot too.
+ */
 export function checkFormats(image: FollowedImage, records: readonly MetadataRecord[]): void {
   const finalization = records.findIndex(({ name }) => name === 'finalizedLevel')
-  // The same entry may have decisions from before the finalization.
+  // Skip the records that precede the finalization in this entry, which use the old formats.
   checkRecords(`entry ${image.index}`, records.slice(Math.max(0, finalization)), image)
   if (finalization === -1 && image.index % SNAPSHOT_INTERVAL !== 0) return
   const name = `the snapshot of entry ${image.index}`
@@ -42,7 +44,7 @@ function checkRecords(source: string, records: readonly MetadataRecord[], image:
   }
 }
 
-/** Checks the state that has two forms. It must not matter from which of them an image was built. */
+/** Checks that state with an old and a new format gives the same image, whichever format it was loaded from. */
 export function checkSameState(source: string, image: ClusterImage, committed: ClusterImage): void {
   const [actual, expected] = [convertedState(image), convertedState(committed)]
   assertInvariant(

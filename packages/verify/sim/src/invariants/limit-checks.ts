@@ -3,9 +3,11 @@ import { Violation } from '@millrace/history-checker'
 import type { Incarnation, SimSchedule } from '@millrace/sim-world'
 import { withSmallStack } from './small-stack.ts'
 
-/** The components of a process are measured once per this many of its events. */
+/** A process's retained memory is measured once per this many events. */
 const EVENTS_PER_CHECK = 101
-/** A component may retain this many times its limit: arrays grow by doubling, and are shortened when half of them is unused. */
+/**
+ * A component may retain this multiple of its limit, because arrays grow by doubling and shrink only when half empty.
+ */
 const TOLERANCE = 2
 
 interface Watched {
@@ -13,7 +15,7 @@ interface Watched {
   events: number
 }
 
-/** Checks that nodes keep within their limits: the memory that each component retains, and the stack if the plan has a small one. */
+/** Checks the memory that each component of a node retains, and the stack depth if the plan limits it. */
 export class LimitChecks {
   private readonly schedule: SimSchedule
   private readonly fail: (violation: Violation) => void
@@ -26,12 +28,12 @@ export class LimitChecks {
     this.stackFrames = stackFrames
   }
 
-  /** Until the result is disposed, each new component belongs to the process whose event creates it. */
+  /** Attributes each new component to the process that creates it, until the result is disposed. */
   watch(): Disposable {
     return watchRetained((name, retained) => this.running?.components.push({ name, retained }))
   }
 
-  /** A process starts. Give it the returned world. */
+  /** Call when a process starts, and give it the returned world. */
   spawned(incarnation: Incarnation, world: World): World {
     this.processes.set(incarnation, { components: [], events: 0 })
     return this.stackFrames === undefined ? world : withSmallStack(world, this.stackFrames, this.fail)
@@ -52,7 +54,7 @@ export class LimitChecks {
   }
 }
 
-/** Describes what a component retains if that is too much, else returns null. */
+/** Describes a component's retained memory if it exceeds the limit, or returns null. */
 export function describeExcess({ views, limitBytes, spareBuffers }: Retained): string | null {
   const sizes = Array.from(new Set(views.map(({ buffer }) => buffer)), ({ byteLength }) => byteLength)
   const counted = sizes.sort((a, b) => b - a).slice(spareBuffers)

@@ -9,7 +9,8 @@ import {
   readControl,
 } from '@millrace/records'
 
-// A producer snapshot, in Kafka's format: a header with the number of entries, and the entries. Aborted transactions follow.
+// The layout of Kafka's producer snapshot: a header with the entry count, then the entries. Aborted transactions follow
+// them.
 const COUNT_AT = 6
 const HEADER_BYTES = 10
 const ENTRY_BYTES = 46
@@ -28,7 +29,7 @@ export class LoggedTransactions {
   /** The markers of each producer. */
   private readonly markers = new Map<number, LoggedMarker[]>()
 
-  /** The first offset of the oldest open one; Infinity if there is none. */
+  /** The first offset of the oldest open transaction, or Infinity if there is none. */
   get firstOpenOffset(): number {
     for (const offset of this.open.values()) return offset
     return Infinity
@@ -50,7 +51,6 @@ export class LoggedTransactions {
     }
   }
 
-  /** The markers that a producer has got. */
   markersOf(producer: number): readonly LoggedMarker[] {
     return this.markers.get(producer) ?? []
   }
@@ -64,7 +64,9 @@ export class LoggedTransactions {
   }
 }
 
-/** The same from the producer state of a replica. */
+/**
+ * Describes the open and aborted transactions in a producer snapshot, in the format of `LoggedTransactions.toString`.
+ */
 export function describeSnapshot(snapshot: Uint8Array): string {
   const view = new DataView(snapshot.buffer, snapshot.byteOffset, snapshot.byteLength)
   const end = HEADER_BYTES + view.getInt32(COUNT_AT) * ENTRY_BYTES

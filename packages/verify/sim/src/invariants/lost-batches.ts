@@ -6,7 +6,10 @@ import type { PartitionCheckDeps } from './partition-check-deps.ts'
 import type { ReplicaMirror } from './replica-mirror.ts'
 import type { ReplicaWatch } from './replica-watch.ts'
 
-/** A leader has everything that was committed before its epoch. So its followers may truncate only batches that were committed later. */
+/**
+ * Checks a batch that a follower truncated. It must not have been committed before the leader's epoch, because the
+ * leader has all such batches.
+ */
 export function lostToLeader({ model, mirror, replica, name }: ReplicaWatch, before: BatchList, at: number): void {
   const committed = model.committed.find(before.bases[at] as number)
   if (committed === -1 || !before.same(at, model.committed, committed)) return
@@ -20,7 +23,7 @@ export function lostToLeader({ model, mirror, replica, name }: ReplicaWatch, bef
   )
 }
 
-/** A power cut may lose unsynced batches, but no durable ones. */
+/** Checks that a batch that is missing after a crash was not yet durable. */
 export function lostToCrash({ mirror, name }: ReplicaWatch, before: BatchList, at: number): void {
   const { durableBefore, logStart, list } = mirror
   assertInvariant(
@@ -47,8 +50,9 @@ export function isLost(
 }
 
 /**
- * A new leader lacks the committed batch `at`. If an intact replica has it, the topic must allow unclean elections. A restored copy is not exempt, and nor
- * is an election by an operator, who waits until all brokers run.
+ * Called when a new leader lacks the committed batch `at`. Checks that no intact replica has it, unless the topic
+ * allows unclean elections. This also applies to restored replicas, and to elections by the operator, who waits until
+ * all brokers are running.
  */
 export function checkNoBetterCopy(model: PartitionModel, at: number, deps: PartitionCheckDeps): void {
   const { name, state, committed, mirrors } = model

@@ -12,7 +12,7 @@ import {
 import { assertInvariant } from './assert-invariant.ts'
 import { checkFormats, checkSameState } from './level-checks.ts'
 
-/** Is called for every partition that a committed entry created or changed. `old` is null for a new one. */
+/** Called for each partition that a committed entry created or changed. `old` is null for a new partition. */
 export type PartitionDecided = (now: PartitionImage, old: PartitionImage | null) => void
 
 /** The changes of one committed entry. */
@@ -24,16 +24,21 @@ interface Change {
 }
 
 /**
- * The metadata of the cluster, from the committed log. The images of all nodes are compared with it, and the decisions of the controller are checked on
- * it.
+ * Builds a reference image from the committed metadata log. Checks each node's image and the controller's decisions
+ * against it.
  */
 export class MetadataChecks {
   readonly image = createImage()
   readonly counts = { decisions: 0, images: 0, ruledEntries: 0, interruptedDecisions: 0 }
-  /** Names of deleted topics. A response to a client may refer to a deleted topic or to a new one with the same name. */
+  /**
+   * The names of deleted topics. A response with such a name is ambiguous, because the topic may have been recreated.
+   */
   readonly reused = new Set<string>()
   private committed = 0
-  /** Brokers have left some ISRs, and the entry that changes the brokers themselves is still to come. */
+  /**
+   * Whether a multi-entry decision is in progress: brokers have left some ISRs, but their own state has not changed
+   * yet.
+   */
   private isLeaving = false
   private readonly changes: Change[] = []
   private readonly partitions = new Timeline<string, PartitionImage | null>()
@@ -45,7 +50,7 @@ export class MetadataChecks {
     this.decided = decided
   }
 
-  /** Call it for entries of every kind, because the image of a snapshot may be as of an entry without metadata. */
+  /** Call this for every committed entry, even without metadata, because a snapshot can be taken at any index. */
   entryCommitted(index: number, kind: EntryKind, payload: Uint8Array): void {
     this.committed = index
     this.countParts(kind, payload)
@@ -98,7 +103,7 @@ export class MetadataChecks {
   private takePartition(index: number, now: PartitionImage): void {
     const key = partitionIdKey(now)
     const old = this.partitions.asOf(key, index) ?? null
-    // Only its log start or the head of its remote tier has changed.
+    // Skip a partition if only its log start or its remote tier's head has changed.
     const { topicId, partition } = now
     const hasHead = this.image.tierHead(topicId, partition) !== null || this.image.deletedEnd(topicId, partition) > 0
     if (hasHead && isDeepStrictEqual(now, old)) return
@@ -127,7 +132,10 @@ export class MetadataChecks {
     this.decided(now, old)
   }
 
-  /** A broker that is fenced or shuts down leaves the ISR, and so its leaderships, in the same entry or before. */
+  /**
+   * Checks that no ISR member is fenced or shutting down. Such a broker must leave its ISRs in the same entry or
+   * earlier.
+   */
   private checkIsrActive(partition: PartitionImage): void {
     for (const id of partition.isr) {
       const broker = this.image.brokers.get(id)
@@ -152,7 +160,7 @@ export class MetadataChecks {
     )
   }
 
-  /** Checks the image of a node after it has applied the entries after `from`: it must be the same as the committed metadata. */
+  /** Checks that a node's image matches the committed metadata, after the node applied the entries following `from`. */
   imageMoved(name: string, image: ClusterImage, from: number): void {
     this.counts.images++
     const { index } = image
@@ -220,7 +228,7 @@ function describePartition(partition: PartitionImage): string {
   return `${partition.topic}-${partition.partition}: ${partitionText(partition)}`
 }
 
-/** Compares everything on which replicas depend. */
+/** Formats all partition state that replicas depend on, for comparison. */
 export function partitionText(partition: PartitionImage): string {
   const { replicas, directories, isr, elr, leader, leaderEpoch, partitionEpoch, leaderRecovery } = partition
   return `leader ${leader}, leader epoch ${leaderEpoch}, partition epoch ${partitionEpoch}, replicas ${replicas.join()} in directories ${directories.join()}, ISR ${isr.join()}, ELR ${elr.join()}, leader recovery state ${leaderRecovery}`
@@ -231,7 +239,7 @@ interface Version<T> {
   readonly value: T
 }
 
-/** The values of something after each committed entry. Values must not be changed later. */
+/** The history of each key's value, by metadata log index. Stored values must not be mutated. */
 class Timeline<K, T> {
   private readonly moments = new Map<K, Version<T>[]>()
 

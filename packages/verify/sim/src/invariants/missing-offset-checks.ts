@@ -5,7 +5,10 @@ import { partitionText } from './metadata-checks.ts'
 import type { PartitionModel } from './partition-model.ts'
 import type { ReplicaWatch } from './replica-watch.ts'
 
-/** A response by which a broker reports that it lacks the records before an offset. Clients then skip or duplicate records, or stop. */
+/**
+ * An error response that says a broker lacks the records before an offset. It makes clients skip or duplicate records,
+ * or stop.
+ */
 export interface MissingOffsetReport extends TopicPartition {
   /** OFFSET_OUT_OF_RANGE for a fetch, or OUT_OF_ORDER_SEQUENCE_NUMBER for the oldest in-flight batch of a producer. */
   readonly kind: 'out-of-range' | 'out-of-order'
@@ -19,14 +22,15 @@ export interface MissingOffsetReport extends TopicPartition {
 /** The state of a replica from a given time on. */
 interface ReplicaSample {
   readonly atUs: number
-  /** The epoch in which it led; -1 if it did not. */
+  /** The epoch in which the replica was leading, or -1 if it was not the leader. */
   readonly leads: number
   readonly committedEnd: number
 }
 
 /**
- * Decides whether a broker may report records as missing. It may if they were deleted, lost in an unclean election or not committed yet, or if it is a
- * leader that was replaced or whose disk is damaged. A follower that lacks committed records must send the client to the leader.
+ * Checks that a broker reports records as missing only for a valid reason: they were deleted, lost in an unclean
+ * election or not yet committed, or the broker is a stale or damaged leader. A lagging follower must redirect the
+ * client to the leader instead.
  */
 export class MissingOffsetChecks {
   private readonly model: PartitionModel
@@ -62,7 +66,7 @@ export class MissingOffsetChecks {
     return kind === 'out-of-range' ? offset < start : start > 0 && offset <= start
   }
 
-  /** Looks at all moments between the request and its response. */
+  /** Whether the records could legitimately be missing at any moment between the request and its response. */
   private mayBeMissing({ offset, broker, invokedUs }: MissingOffsetReport): boolean {
     const { state, mirrors } = this.model
     const moments = this.moments.get(broker) ?? []

@@ -7,7 +7,7 @@ import type { PartitionObserver } from './invariants.ts'
 export class MoveChecks implements PartitionObserver {
   private readonly image: ClusterImage
   private readonly replicas = new Map<string, readonly number[]>()
-  /** When each partition last had each set of replicas without a move in progress. */
+  /** For each partition and replica set, the last index at which it had that assignment with no move in progress. */
   private readonly settledAt = new Map<string, number>()
   private readonly cordoned = new Set<number>()
   private readonly uncordonedAt = new Map<number, number>()
@@ -43,7 +43,7 @@ export class MoveChecks implements PartitionObserver {
 
   replicaRan(): void {}
 
-  /** A drain has succeeded. That promises nothing once the other operator has uncordoned the broker. */
+  /** Checks a drain that reported success, unless the other operator has since uncordoned the broker. */
   drained(id: number, since: number): void {
     if ((this.uncordonedAt.get(id) ?? -1) > since) return
     const [left] = this.image.partitionsOf(id)
@@ -54,7 +54,7 @@ export class MoveChecks implements PartitionObserver {
     )
   }
 
-  /** A move was reported as done. */
+  /** Checks a move that was reported as complete. */
   moved(move: MoveTarget, since: number): void {
     const text = targetText(move)
     assertInvariant((this.settledAt.get(text) ?? -1) >= since, 'moved-has-arrived', () => `there was no ${text}`)

@@ -7,9 +7,9 @@ export interface PartitionCheckDeps {
   /** Whether unclean leader elections are enabled for this topic. */
   uncleanElection(topic: string): boolean
   minInsyncReplicas(topic: string): number
-  /** The values to which a divided decision may be changing `min.insync.replicas`. */
+  /** The values of `min.insync.replicas` that an unfinished multi-entry decision may be about to set. */
   nextMinimums(topic: string): readonly number[]
-  /** Whether the topic has a retention limit. Then each replica moves its log start by itself, at slightly different times. */
+  /** Whether the topic has a retention limit, in which case replicas advance their log starts independently. */
   limited(topic: string): boolean
   tierHead(partition: PartitionImage): TierHead | null
   deletedEnd(partition: PartitionImage): number
@@ -39,12 +39,12 @@ export interface InvariantCounts extends PartitionCounts {
   readonly events: number
   readonly raftCommits: number
   readonly raftElections: number
-  /** How often a metadata log continued from a snapshot, and how often a node had got that from another one. */
+  /** How often a metadata log resumed from a snapshot, and how often that snapshot came from another node. */
   readonly raftSnapshots: number
   readonly raftTransfers: number
   readonly promises: number
   readonly images: number
-  /** The entries with a `brokersLeave` record, and how often a new term began before such brokers had left. */
+  /** The number of entries with a `brokersLeave` record, and how often a new term interrupted such a decision. */
   readonly ruledEntries: number
   readonly interruptedDecisions: number
 }
@@ -63,7 +63,7 @@ export function zeroCounts(): PartitionCounts {
   }
 }
 
-/** Counts what is rare about a decision of the controller. */
+/** Counts the rare paths that a controller decision has taken. */
 export function countChange(deps: PartitionCheckDeps, now: PartitionImage, old: PartitionImage): void {
   const { counts } = deps
   const enough = neededInSync(now, deps.minInsyncReplicas(now.topic))
@@ -72,7 +72,6 @@ export function countChange(deps: PartitionCheckDeps, now: PartitionImage, old: 
   if (now.isr.length < enough && old.isr.length >= enough) counts.belowMinimum++
 }
 
-/** Whether a topic has a retention limit. */
 export function hasRetention(image: ClusterImage, topic: string): boolean {
   const settings = image.configs({ kind: 'topic', name: topic })
   return ['retention.ms', 'retention.bytes'].some((name) => (settings.get(name) ?? '-1') !== '-1')

@@ -11,7 +11,7 @@ import type { ReplicaMirror } from './replica-mirror.ts'
 import type { ReplicaWatch } from './replica-watch.ts'
 import { WrittenBatches } from './written-batches.ts'
 
-/** One leadership. */
+/** One leader's tenure. */
 interface Leadership {
   readonly incarnation: string
   highWatermark: number
@@ -19,7 +19,7 @@ interface Leadership {
   readonly committedBefore: number
 }
 
-/** The offsets from `from` up to `to`, without `to`. */
+/** The offsets in [from, to). */
 interface OffsetRange {
   readonly from: number
   readonly to: number
@@ -28,13 +28,12 @@ interface OffsetRange {
 export const ALL: OffsetRange = { from: 0, to: Number.POSITIVE_INFINITY }
 
 /**
- * The committed log of one partition, and which replicas must have it. A record is committed when the high watermark of a leader has passed it. From then
- * on it never changes, unless an operator has allowed the election of a leader that may lack records.
+ * Models one partition's committed log, and which replicas must have it. A record is committed once a leader's high
+ * watermark passes it. After that, only a permitted unclean election may change it.
  */
 export class PartitionModel {
   readonly name: string
   state: PartitionImage
-  /** The committed log. */
   readonly committed = new BatchList()
   /** The leader epoch in which each batch was committed. */
   readonly by: number[] = []
@@ -47,7 +46,7 @@ export class PartitionModel {
   uncleanEpoch = -1
   private readonly leaderships = new Map<number, Leadership>()
   private readonly elected = new Map<number, number>()
-  /** By leader epoch: the offset below which the records were deleted before its election. */
+  /** For each leader epoch, the offset below which records had been deleted when the epoch began. */
   private readonly deletedBefore = new Map<number, number>()
   private readonly deps: PartitionCheckDeps
   /** Nodes that were removed from the replicas and have not been in sync since. They may have deleted their log. */
@@ -72,7 +71,7 @@ export class PartitionModel {
     return this.committed.length === 0 && this.uncleanEpoch < 0
   }
 
-  /** Whether every replica that was known to be complete when the last leader went has lost data since. */
+  /** Whether all replicas that were complete when the last leader left have since lost data. */
   get hasLostAllComplete(): boolean {
     return this.lastComplete.every((id) => this.mirrors.get(id)?.damaged ?? true)
   }
@@ -92,7 +91,7 @@ export class PartitionModel {
     const hasRecovered = several && now.leaderRecovery === 'recovered'
     // The change that completes a reassignment may elect the replica that it adds to the ISR. The code below checks that this replica has everything.
     const arrives = isReassigning(old) && !isReassigning(now) && now.leaderRecovery === 'recovered'
-    // The same is true for a change that adds a replica to the ISR while the disk of the leader is full.
+    // If the leader's disk is full, one change may both add a replica to the ISR and elect it.
     const handsOver = now.leaderRecovery === 'recovered' && old.leader !== -1 && this.deps.isFull(old, old.leader)
     const known = old.isr.includes(now.leader) || old.elr.includes(now.leader)
     const clean = known || begins || hasRecovered || arrives || handsOver
@@ -109,13 +108,13 @@ export class PartitionModel {
   }
 
   /**
-   * A replica that leaves the ISR while it is smaller than `min.insync.replicas`, or becomes so, has everything that is committed. It must stay in the ELR,
-   * unless its data may be lost (KIP-966).
+   * Checks KIP-966: if a replica's departure leaves the ISR below `min.insync.replicas`, it has all committed records.
+   * It must then stay in the ELR, unless it may have lost data.
    */
   private checkElr(now: PartitionImage, old: PartitionImage): void {
     const enough = neededInSync(now, this.deps.minInsyncReplicas(now.topic))
     if (now.isr.length >= enough || this.committed.length === 0 || !this.deps.fsync) return
-    // A divided decision empties the ELR before it lowers the minimum.
+    // A multi-entry decision that lowers `min.insync.replicas` empties the ELR first.
     const isSameIsr = now.leader !== -1 && now.isr.join() === old.isr.join()
     const isMet = (minimum: number): boolean => now.isr.length >= minimum
     if (isSameIsr && now.elr.length === 0 && this.deps.nextMinimums(now.topic).some(isMet)) return
@@ -130,7 +129,7 @@ export class PartitionModel {
     }
   }
 
-  /** Accepts the loss of the records that the new leader lacks. They are known only when it leads. */
+  /** Records an unclean election. Which records are lost is known only once the new leader starts leading. */
   private electedUncleanly(now: PartitionImage, old: PartitionImage): void {
     this.deps.counts.uncleanElections++
     const excused =
@@ -147,7 +146,10 @@ export class PartitionModel {
     this.acceptLoss(mirror, mirror?.list.end ?? 0)
   }
 
-  /** `end` is the log end of the new leader, even if a part of its log is unreadable. */
+  /**
+   * Cuts the committed log back to what the new leader has. `end` is that leader's log end, even if part of its log is
+   * unreadable.
+   */
   private acceptLoss(survivor: ReplicaMirror | undefined, end: number): void {
     let kept = 0
     if (survivor !== undefined) while (kept < this.committed.length && !isLost(this, kept, survivor, end)) kept++
@@ -155,7 +157,8 @@ export class PartitionModel {
     kept = Math.max(kept, this.committed.above(this.uploadedAtLoss))
     if (kept < this.committed.length) checkNoBetterCopy(this, kept, this.deps)
     if (kept < this.committed.length && survivor?.damaged === true) this.deps.damageCost(this.name)
-    // What the new leader has not synced can still be lost, and is committed again when its high watermark passes it.
+    // The new leader's unsynced records can still be lost, so they count as committed only once its high watermark
+    // passes them.
     if (this.deps.fsync && survivor?.damaged === false)
       kept = Math.min(kept, this.committed.above(Math.max(survivor.durableEnd, this.uploadedAtLoss)))
     this.committed.keep(kept)
@@ -194,7 +197,10 @@ export class PartitionModel {
       )
   }
 
-  /** Whether the committed log has the marker of this transaction, or a later one of its producer. After a loss or damage it is assumed to exist. */
+  /**
+   * Whether the committed log has this transaction's marker, or a later marker of its producer. Assumed true after data
+   * loss or damage.
+   */
   hasMarkerOf({ producerId, producerEpoch }: EndedTransaction): boolean {
     if (this.uncleanEpoch >= 0) return true
     for (const mirror of this.mirrors.values()) {
@@ -213,7 +219,7 @@ export class PartitionModel {
 
   // Leaders and followers.
 
-  /** Checks a leader. All responses to producers and consumers depend on it. */
+  /** Checks a leader's state, on which all responses to producers and consumers depend. */
   checkLeader(watch: ReplicaWatch): void {
     const { machine } = watch.replica
     const { leaderEpoch: epoch, highWatermark } = machine
@@ -269,7 +275,7 @@ export class PartitionModel {
     return checkLeader
   }
 
-  /** After an accepted loss a leader may know that more records were committed. They are treated as committed again. */
+  /** After an accepted loss, marks the records below the new leader's high watermark as committed again. */
   private adopt({ mirror, highWatermark }: ReplicaWatch, epoch: number): void {
     for (let at = mirror.list.above(this.committed.end); at < mirror.list.length; at++) {
       if ((mirror.list.nexts[at] as number) > highWatermark) return
@@ -281,7 +287,7 @@ export class PartitionModel {
   private checkAdvance(watch: ReplicaWatch, from: number): void {
     const { mirror, replica, name } = watch
     const { highWatermark: to, leaderEpoch: epoch, inspection } = replica.machine
-    // The high watermark follows the log start in the metadata, which commits nothing new.
+    // A high watermark that only catches up with a deletion commits nothing new, so it needs no minimum ISR.
     const isDeleted = to <= Math.min(this.end, this.deps.deletedEnd(this.state))
     assertInvariant(
       watch.hadMinInSync || watch.hasMinInSync || isDeleted,
@@ -316,7 +322,8 @@ export class PartitionModel {
     }
     if (to > this.end) this.end = to
     const why = (): string => `${name} commits up to ${to} in epoch ${epoch}; ${partitionText(this.state)}`
-    // A paused former leader may commit late. Then only this part of the log is checked, because later leaders may have committed more.
+    // Check only the range that this leader commits. It may be a paused former leader whose successors have committed
+    // more.
     const part = { from, to }
     for (const id of inspection.maximalIsr) if (id !== mirror.node && !this.wentAway(id)) this.mustHold(id, part, why)
     for (const id of this.state.isr) if (!inspection.maximalIsr.includes(id)) this.mustHold(id, part, why)
@@ -326,7 +333,10 @@ export class PartitionModel {
         this.mustHold(other.mirror.node, part, () => `it leads epoch ${other.leads} while ${why()}`)
   }
 
-  /** The log that shows what the leader commits: its own, or another one if its own is damaged. */
+  /**
+   * Returns the log from which to read newly committed batches: the leader's, or another replica's if the leader's is
+   * damaged.
+   */
   private sourceOf({ mirror, replica }: ReplicaWatch): ReplicaMirror {
     const { highWatermark, inspection } = replica.machine
     if (mirror.list.end >= highWatermark) return mirror
@@ -369,7 +379,10 @@ export class PartitionModel {
     assertInvariant(mirror.damaged, invariant, () => `${name} has ${missing}, ${as}`)
   }
 
-  /** Whether the replica lost its disk after it had acknowledged records. The controller knows that and will not elect it, but the leader may still count it. */
+  /**
+   * Whether a replica lost its disk after acknowledging records. The controller will not elect it, but the leader may
+   * still count it.
+   */
   private wentAway(id: number): boolean {
     const { isr, elr } = this.state
     return !isr.includes(id) && !elr.includes(id) && this.mirrors.get(id)?.everWiped === true

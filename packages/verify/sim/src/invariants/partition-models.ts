@@ -8,8 +8,8 @@ import { PartitionModel } from './partition-model.ts'
 type PartitionId = Pick<PartitionImage, 'topicId' | 'partition'>
 
 /**
- * The models of all partitions, and the checks of what clients and coordinators were told about them. The models of
- * deleted topics stay, because brokers that do not know of the deletion yet keep serving them, and may create replicas.
+ * Holds the models of all partitions, and checks responses against them. Models of deleted topics are kept, because
+ * brokers may serve or create their replicas until they learn of the deletion.
  */
 export class PartitionModels {
   private readonly metadata: MetadataChecks
@@ -25,12 +25,15 @@ export class PartitionModels {
     return this.models.values()
   }
 
-  /** An undeleted topic has its old ID, but new logs. The default is its latest incarnation. */
+  /**
+   * Returns a partition's model, by default for the topic's latest incarnation. An undeleted topic keeps its ID, but
+   * has new logs.
+   */
   get(id: PartitionId, incarnation?: number): PartitionModel | undefined {
     return this.models.get(this.keyOf(id, incarnation))
   }
 
-  /** Returns null for a name that more than one topic has had. */
+  /** Finds a partition's model by topic name. Returns null if the name has been reused. */
   find(topic: string, partition: number): PartitionModel | null {
     if (this.metadata.reused.has(topic)) return null
     const found = this.metadata.image.topicByName(topic)
@@ -43,7 +46,9 @@ export class PartitionModels {
     else model.decided(now, old)
   }
 
-  /** A transaction is complete when all its markers are committed. Otherwise a marker may get lost, and its partition hangs. */
+  /**
+   * Checks that all markers of a completed transaction are committed. A lost marker would leave a hanging transaction.
+   */
   checkMarkers(ended: EndedTransaction): void {
     for (const { topic, partitions } of ended.partitions)
       for (const partition of partitions) {

@@ -24,7 +24,7 @@ export function checkQuiet(model: PartitionModel, limited: boolean): void {
       () =>
         `the cluster is idle, but the log start of ${watch.name} is ${logStart} and that of its leader is ${leader?.replica.machine.logStart}`,
     )
-    // Coordinators write whenever the session of a member expires.
+    // The offsets topic is exempt, because it is written whenever a member's session expires, even in an idle cluster.
     assertInvariant(
       highWatermark === Math.max(model.end, watch.mirror.logStart) || model.state.topic === OFFSETS_TOPIC,
       'QuietIsEqual',
@@ -37,7 +37,7 @@ export function checkQuiet(model: PartitionModel, limited: boolean): void {
   }
 }
 
-/** The producer state of a replica depends on its log only. Batches before the log start may be missing in it. */
+/** Checks that a replica has the same producer state as its leader, ignoring batches below either log start. */
 function checkProducers(watch: ReplicaWatch, leader: ReplicaWatch): void {
   const start = Math.max(watch.mirror.logStart, leader.mirror.logStart)
   const [known, leaders] = [watch, leader].map(({ replica }) => producersFrom(replica.log.observer?.snapshot(), start))
@@ -49,7 +49,7 @@ function checkProducers(watch: ReplicaWatch, leader: ReplicaWatch): void {
   )
 }
 
-/** A replica knows the open and aborted transactions that are in its log. */
+/** Checks that a replica's open and aborted transactions match its log. */
 function checkTransactions({ replica, mirror, name }: ReplicaWatch): void {
   const { logStart, observer } = replica.log
   const snapshot = observer?.snapshot()

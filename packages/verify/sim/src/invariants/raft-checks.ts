@@ -12,38 +12,38 @@ import type { RaftStoreTap } from './taps.ts'
 export interface RaftChecksHost {
   /** Called for each committed entry, in the order of the log, when the first member knows that it is committed. */
   entryCommitted(index: number, kind: Entry['kind'], payload: Uint8Array): void
-  /** Whether the disk of a node has lost data since the last call. Then the node must come back as a new voter. */
+  /** Whether a node's disk has lost data since the last call, in which case the node must rejoin as a new voter. */
   mayForget(node: number): boolean
 }
 
 /** The first version of an entry that any member wrote, by index and term. */
 interface Written {
   readonly term: number
-  /** The term of the entry before it; -1 if it is unknown. */
+  /** The term of the preceding entry, or -1 if it is unknown. */
   readonly before: number
   readonly checksum: number
-  /** Whether it was durable in a store. */
+  /** Whether any store has made the entry durable. */
   answered: boolean
-  /** Kept until the entry is committed. */
+  /** The entry's content, kept only until it is committed. */
   entry: Entry | null
-  /** The stores that have it, by node. Only for the first entry, with which a cluster is formed. */
+  /** The stores that hold the entry, by node. Tracked only for the first entry, which bootstraps the cluster. */
   readonly holders: Map<number, RaftStoreMirror>
 }
 
 interface Committed {
   readonly term: number
   readonly checksum: number
-  /** The term of the member that committed it first. */
+  /** The term in which the entry was first committed. */
   readonly by: number
 }
 
 /**
- * The invariants of Raft. They have the names of etcd's TLA+ specification if it has them. An entry is checked when it is written or committed, and a
- * promise when it is sent, so that most events need only a few comparisons.
+ * Checks Raft's invariants, named as in etcd's TLA+ specification where possible. Checks are incremental: entries are
+ * checked when written or committed, and promises when sent.
  */
 export class RaftChecks {
   readonly counts = { entries: 0, commits: 0, elections: 0, snapshots: 0, transfers: 0 }
-  /** The committed log. The entry with index 1 is at 0. */
+  /** The committed log. Entry 1 is at array index 0. */
   readonly committed: Committed[] = []
   private readonly written = new Map<number, Written[]>()
   private readonly leaders = new Map<number, string>()
@@ -60,7 +60,7 @@ export class RaftChecks {
     this.host = host
   }
 
-  /** A process starts. */
+  /** Begins watching a node's new process. */
   started(node: number): RaftWatch {
     const watch = new RaftWatch(node)
     this.watches.set(node, watch)
@@ -74,8 +74,8 @@ export class RaftChecks {
   }
 
   /**
-   * The disk of a node was replaced by a backup, so the node has forgotten its later promises. The backup may come from before a wipe, when the
-   * node was another voter.
+   * Forgets a node's promises after its disk is restored from a backup. This covers all its voter identities, because
+   * the backup may predate a wipe.
    */
   restored(node: number): void {
     for (const key of this.terms.keys()) if (isVoterOf(node, key)) this.terms.delete(key)
@@ -169,7 +169,10 @@ export class RaftChecks {
     )
   }
 
-  /** Whether the first entry of a new cluster may be replaced by another one of the same term: if it was never durable, or if all disks with it were lost before it was committed. */
+  /**
+   * Whether the bootstrap entry may be replaced within its term. It may if it was never durable, or if every copy was
+   * lost before the commit.
+   */
   private isVoid(formation: Written, writer: RaftWatch): boolean {
     if (!formation.answered) return true
     if (this.committed.length > 0) return false
@@ -249,7 +252,10 @@ export class RaftChecks {
     this.checkSnapshotCommitted(watch, view)
   }
 
-  /** A node may become a new voter only if it has lost data. If a majority did that without a reason, the quorum would be lost. */
+  /**
+   * Checks that a node changes its voter identity only after losing data. If a majority did so needlessly, the quorum
+   * would be lost.
+   */
   private checkIdentityKept({ node, key, name }: RaftWatch): void {
     const before = this.keys.get(node) ?? key
     this.keys.set(node, key)
@@ -311,7 +317,7 @@ export class RaftChecks {
   /** Section 5.4.2 of the Raft paper: a leader commits an entry of an earlier term only together with one of its own term. */
   private checkCommitsOwnTerm({ store, name }: RaftWatch, { term, commitIndex, voters }: RaftView): void {
     if (store.term(commitIndex) === term) return
-    // The leader's own disk may be behind those of the others.
+    // Look at what a majority has stored, because the leader's own disk may lag behind.
     const ends = voters.map((voter) => this.stores.get(keyOfVoter(voter))?.durableLast ?? 0).sort((a, b) => b - a)
     const reached = Math.min(ends[Math.floor(voters.length / 2)] ?? 0, store.lastIndex)
     assertInvariant(

@@ -3,13 +3,13 @@ import { assertInvariant } from './assert-invariant.ts'
 import { isVoterOf, keyOfVoter } from './raft-store-mirror.ts'
 import type { RaftWatch } from './raft-watch.ts'
 
-/** Checks that members send a promise only after it is on disk, and that each votes once in a term. */
+/** Checks that members send promises (such as votes) only once they are durable, and vote only once per term. */
 export class RaftPromises {
   /** The number of checked promises. */
   checked = 0
   private readonly votes = new Map<string, string>()
 
-  /** The node has lost its later votes, because its disk was replaced by a backup. */
+  /** Forgets a node's votes after its disk is restored from a backup. */
   forget(node: number): void {
     for (const vote of this.votes.keys()) if (isVoterOf(node, vote)) this.votes.delete(vote)
   }

@@ -9,7 +9,7 @@ export interface HeldEntry {
 
 /** The content of an open Raft store, and how much of it is durable. */
 export class RaftStoreMirror {
-  /** The log after all writes, also those that are not durable yet. */
+  /** The log after all writes, including those that are not durable yet. */
   firstIndex = 1
   lastIndex = 0
   /** The durable state. */
@@ -38,7 +38,7 @@ export class RaftStoreMirror {
     this.entries.set(index, entry)
   }
 
-  /** Applies a write without its entries, which are added one by one. */
+  /** Applies the removals of a write. Its entries are added separately. */
   cut({ truncateFrom, trimTo, restartAt }: Omit<RaftWrite, 'token'>): void {
     if (truncateFrom !== undefined) this.dropFrom(truncateFrom)
     if (trimTo !== undefined && trimTo >= this.firstIndex) {
@@ -51,7 +51,7 @@ export class RaftStoreMirror {
     this.lastIndex = restartAt - 1
   }
 
-  /** A write is durable. Writes complete in order. */
+  /** Marks a write as durable. Writes complete in order. */
   answered({ hardState, truncateFrom, restartAt, append }: Omit<RaftWrite, 'token'>): void {
     if (hardState !== undefined) this.hardState = hardState
     if (truncateFrom !== undefined) this.durableLast = Math.min(this.durableLast, truncateFrom - 1)
@@ -70,7 +70,7 @@ export function keyOfVoter({ id, directoryId }: VoterId): string {
   return `${id}/${directoryId}`
 }
 
-/** Whether a string begins with the key of a voter that this node is or was. */
+/** Whether `text` begins with any of this node's voter keys, past or present. */
 export function isVoterOf(node: number, text: string): boolean {
   return text.startsWith(`${node}/`)
 }

@@ -19,7 +19,7 @@ export type Peek = (node: number, path: string, at: number, into: Uint8Array) =>
 /** Access to the files of nodes. */
 export interface Files {
   readonly peek: Peek
-  /** Whether durable data of the node was damaged and it has not recovered. Its files prove nothing then. */
+  /** Whether the node has unrepaired disk damage, so that its files cannot be trusted. */
   damaged(node: number): boolean
   /** How often the node's disk was wiped. */
   wipes(node: number): number
@@ -31,7 +31,7 @@ export class ReplicaMirror {
   list = new BatchList()
   /** The transactions according to the batches in `list`. */
   transactions = new LoggedTransactions()
-  /** The decisions in a log of `__transaction_state`; null for other topics. */
+  /** The transaction outcomes in a `__transaction_state` log. Null for other topics. */
   coordinated: CoordinatedTransactions | null = null
   /** Called for each batch that is read. */
   onBatch: ((batch: Uint8Array) => void) | null = null
@@ -39,7 +39,7 @@ export class ReplicaMirror {
   directoryId: Uuid
   logStart = 0
   durableEnd = 0
-  /** The last process may have truncated its log from here on when it stopped itself. */
+  /** The offset above which the previous process may have truncated the log as it stopped itself. */
   private truncatedAbove = Number.POSITIVE_INFINITY
   /** The durable end before the log was reopened. Everything below must still be there. */
   durableBefore = 0
@@ -67,7 +67,7 @@ export class ReplicaMirror {
     this.wipes = files.wipes(node)
   }
 
-  /** Whether the disk was damaged or wiped since the log was opened. Its content proves nothing then. */
+  /** Whether the disk was damaged or wiped since the log was opened, so that its content cannot be trusted. */
   get damaged(): boolean {
     return this.tainted || this.wiped || this.files.damaged(this.node)
   }
@@ -82,24 +82,30 @@ export class ReplicaMirror {
     return this.files.wipes(this.node) > 0
   }
 
-  /** Whether the replica must have its records. It may be damaged without having noticed; that is checked only if records are missing. */
+  /**
+   * Whether the replica is expected to have its records. Undetected damage is considered only if records turn out to be
+   * missing.
+   */
   get counts(): boolean {
     return this.state === 'live' || this.state === 'down'
   }
 
-  /** What has happened to the log: it was appended to, truncated, reopened, or is read for the first time since the node recovered. */
+  /**
+   * Classifies the log's change since the last read: appended (`on`), truncated (`cut`), reopened (`opened`) or
+   * repaired (`recovered`).
+   */
   next(log: ReplicaInspection['log']): 'on' | 'cut' | 'opened' | 'recovered' {
     if (this.tainted && !this.files.damaged(this.node)) return 'recovered'
     if (log !== this.log) return 'opened'
-    // Batches that were written and deleted within one event were never read. The log continues after a gap.
+    // Detect a gap left by batches that were written and deleted within one event, and so were never read.
     const [first] = log.inspection.segments
     const unseen = this.list.length > 0 && first !== undefined && first.baseOffset > this.list.end
     return log.generation === this.generation && !unseen ? 'on' : 'cut'
   }
 
   /**
-   * Reads the new part of the log. If the log was truncated, replaced or reopened, it reads everything again and returns the former content, otherwise
-   * null. `problem` describes what is wrong with the files.
+   * Reads the log's new batches, and returns null. If the log was truncated, replaced or reopened, rereads it all and
+   * returns the previous content. Sets `problem` if the files are invalid.
    */
   follow(log: ReplicaInspection['log']): BatchList | null {
     const how = this.next(log)
@@ -125,12 +131,14 @@ export class ReplicaMirror {
     return before
   }
 
-  /** A process that stopped itself may have been in the middle of a truncation. Then only the records up to `committed` must still be there. */
+  /**
+   * Allows the records above `committed` to be missing, because a process that stopped itself may have been truncating.
+   */
   mayBeTruncated(committed: number): void {
     this.truncatedAbove = committed
   }
 
-  /** The process has ended. A power cut loses what was not durable. */
+  /** Called when the process ends. A power cut loses the data that was not durable. */
   ended(powerCut: boolean, fsync: boolean): void {
     this.log = null
     if (!this.counts) return
@@ -151,7 +159,7 @@ export class ReplicaMirror {
       }
       const found = this.readSegment(segment.logPath, segment.size, at === segments.length - 1 ? delayed : [], check)
       problem ??= found
-      // An unreadable part is skipped. What is written after it is checked again.
+      // Skip the unreadable part, and resume checking with later writes.
       this.position = segment.size
     }
     const { end } = this.list
@@ -161,7 +169,7 @@ export class ReplicaMirror {
       : `the segment files end at offset ${end}, but the broker has the log end at ${log.endOffset}`
   }
 
-  /** `delayed` is the end of the segment that is not in the file yet. */
+  /** `delayed` holds the segment's last bytes, which have not been written to the file yet. */
   // oxlint-disable-next-line max-params -- one segment, and how to read it.
   private readSegment(path: string, size: number, delayed: readonly Uint8Array[], check: boolean): string | null {
     const length = size - this.position
@@ -193,7 +201,10 @@ export class ReplicaMirror {
     return wrong
   }
 
-  /** Describes what the log has instead of a committed batch; null if it has that batch, or no longer needs it. */
+  /**
+   * Describes what the log has in place of a committed batch. Returns null if it has the batch, or has legitimately
+   * deleted it.
+   */
   missing(committed: BatchList, at: number): string | null {
     const base = committed.bases[at] as number
     const held = this.list.find(base)
@@ -208,7 +219,7 @@ function totalLength(parts: readonly Uint8Array[]): number {
   return parts.reduce((sum, { length }) => sum + length, 0)
 }
 
-/** Copies the last bytes of `parts` into `into`, as many as it has room for. */
+/** Fills `into` with the last bytes of `parts`. */
 function copyEnd(parts: readonly Uint8Array[], into: Uint8Array): void {
   let end = into.length
   for (let at = parts.length - 1; at >= 0 && end > 0; at--) {

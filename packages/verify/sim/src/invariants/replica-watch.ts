@@ -20,7 +20,7 @@ export class ReplicaWatch {
   generation = -1
   /** What `hasMinInSync` was after the last step. */
   hadMinInSync = false
-  /** The epoch in which it leads; -1 if it does not lead. */
+  /** The epoch in which the replica leads, or -1 if it is not the leader. */
   leads = -1
   checked = 0
 
@@ -35,7 +35,7 @@ export class ReplicaWatch {
     return `${this.incarnation} ${this.model.name}`
   }
 
-  /** Whether the leader knows enough replicas in sync to commit records. */
+  /** Whether the leader's confirmed ISR is large enough to commit records. */
   get hasMinInSync(): boolean {
     const { confirmedIsr, minInsyncReplicas } = this.replica.machine.inspection
     return confirmedIsr.length >= minInsyncReplicas
@@ -58,7 +58,7 @@ export class ReplicaWatch {
     if (before === null) return
     // A replica that was quarantined, or has lost its data, starts with a new log.
     const anew = how === 'recovered' || (how === 'opened' && (wiped || state === 'suspect' || state === 'lost'))
-    // After the failure of a directory the broker creates the log in another one, without the old records.
+    // After a log directory fails, the broker creates an empty log in another directory.
     const made = how === 'opened' && isElsewhere ? 'elsewhere' : how
     model.reread(this, before, anew || made === 'on' || made === 'recovered' ? 'anew' : made)
   }

@@ -1,21 +1,25 @@
 import type { Disk, World } from '@millrace/base'
 import { Violation } from '@millrace/history-checker'
 
-/** Capturing the stack is expensive, so only one in this many clock and timer calls is sampled. A prime, so that no periodic pattern escapes. */
+/**
+ * Capturing the stack is expensive, so only one in this many clock and timer calls is sampled. A prime avoids missing
+ * periodic calls.
+ */
 const CALLS_PER_CHECK = 17
 const FRAMES_SHOWN = 12
 
 /**
- * Gives a node a small stack: `fail` is called if it opens a file or uses its clock or timers with more than `maxFrames` calls on the stack. So a recursion
- * over a list shows with dozens of items instead of thousands. A real stack of few bytes would not do, because the size of a frame depends
- * on what the compiler has optimized so far, and the seed would not reproduce the overflow.
+ * Simulates a small stack: calls `fail` if the node opens a file or uses its clock or timers more than `maxFrames`
+ * deep. This exposes recursion over lists with dozens of items instead of thousands.
+ *
+ * A real stack limit would not be reproducible, because frame sizes depend on the JIT compiler.
  */
 export function withSmallStack(world: World, maxFrames: number, fail: (violation: Violation) => void): World {
   const { clock, timers, disk } = world
   const check = (): void => {
     const frames = callSites()
     if (frames.length <= maxFrames) return
-    // The frames of Node and of those who await the run differ between processes.
+    // Ignore Node's own frames and async callers, which differ between processes.
     const own = frames.filter((frame) => !frame.isAsync() && frame.getFileName()?.startsWith('node:') !== true)
     if (own.length > maxFrames) fail(overflow(own))
   }

@@ -1,7 +1,7 @@
 import type { Entry, Peers, PeerStream, RaftStore, RaftStoreFactory, RaftStoreState, RaftWrite } from '@millrace/base'
 import { Hello } from '@millrace/rpc'
 
-/** Is called for all calls of a Raft store and their results, before the node gets the result. */
+/** Observes the calls of a Raft store. It sees each result before the node does. */
 export interface RaftStoreTap {
   opened(): void
   loaded(state: RaftStoreState): void
@@ -50,7 +50,7 @@ function tapStore(store: RaftStore, tap: RaftStoreTap): RaftStore {
   }
 }
 
-/** Is called for each sent frame. `to` is null until the accepting node has responded with its hello. */
+/** Called for each sent frame. `to` is null until the accepting node has responded with its hello. */
 export type SentFrame = (from: Hello, to: Hello | null, frame: Uint8Array) => void
 
 /** Wraps peers, so that `sent` sees all frames on streams with this purpose. */

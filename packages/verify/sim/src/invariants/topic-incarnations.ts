@@ -3,7 +3,10 @@ import type { TopicIncarnation } from '@millrace/history-checker'
 import { decodeBatch, type RecordValue } from '@millrace/metadata'
 import { assertInvariant } from './assert-invariant.ts'
 
-/** Clients give this setting another value in each request that creates a topic. It has no effect on brokers. */
+/**
+ * A setting without effect, to which each create request gives a unique value. It reveals which request created a
+ * topic.
+ */
 export const MARK = 'flush.ms'
 
 /** All topics that ever existed, from the committed metadata. */
@@ -16,12 +19,11 @@ export class TopicIncarnations {
     this.nowUs = nowUs
   }
 
-  /** Whether the topic was deleted. */
   isDeleted(topicId: Uuid): boolean {
     return (this.byId.get(topicId)?.deletedUs ?? Infinity) < Infinity
   }
 
-  /** A topic can be created and deleted in one entry, so the records are read one by one. */
+  /** Applies an entry record by record, because one entry can both create and delete a topic. */
   entryCommitted(payload: Uint8Array): void {
     const created = new Set<Uuid>()
     for (const { name, value } of decodeBatch(payload)) {

@@ -12,9 +12,9 @@ export interface Patch {
 export interface PlantedBug {
   readonly name: string
   readonly patches: readonly Patch[]
-  /** The scenario in which the bug shows. Random faults would need hundreds of seeds. */
+  /** The scenario that exposes the bug. Random faults would need hundreds of seeds. */
   readonly scenario?: ScenarioName
-  /** Only the seeds run whose plan has this text in its description. */
+  /** Runs only the seeds whose plan description contains this text. */
   readonly with?: string
 }
 

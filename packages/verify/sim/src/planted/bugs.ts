@@ -48,7 +48,6 @@ export const BUG_GROUPS: ReadonlyMap<string, readonly PlantedBug[]> = new Map([
   ['limits', LIMIT_BUGS],
 ])
 
-/** All planted bugs. */
 export const PLANTED_BUGS: readonly PlantedBug[] = [...BUG_GROUPS.values()].flat()
 
 /** Bugs in the runtime's I/O layer. The simulator replaces that layer, so only real nodes can have them. */

@@ -6,7 +6,7 @@ import { BUG_GROUPS, PLANTED_BUGS } from './bugs.ts'
 import { createMutants, type Mutant } from './mutant.ts'
 import { type Finding, searchPlanted } from './search.ts'
 
-/** If the median number of seeds is larger, the random plans are too weak. */
+/** The limit on the median number of seeds needed to find a bug. Above it, the random plans are too weak. */
 const MEDIAN_SEEDS = 50
 /** The seed that last found each bug. */
 const SEEDS_FILE = new URL('seeds.json', import.meta.url)

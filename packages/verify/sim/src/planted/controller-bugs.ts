@@ -18,13 +18,13 @@ const OUTDATED_COPY_BUGS: readonly PlantedBug[] = [
         'else if (!isOverruled && (writtenEpoch < lastNonIsrElectionEpoch || this.mayBeElected)) {',
         'else if (writtenEpoch < 0) {',
       ],
-      // Otherwise no outdated replica becomes leader.
+      // Without this second patch, an outdated replica would never become leader.
       NO_GENERATION_IS_OLD,
     ),
   ),
 ]
 
-/** Bugs in decisions that are written in parts. */
+/** Bugs in controller decisions that span several metadata entries. */
 const DIVIDED_DECISION_BUGS: readonly PlantedBug[] = [
   bug('a broker is fenced before it has left the ISRs', [
     'cluster/metadata/src/brokers/brokers.ts',
@@ -38,7 +38,7 @@ const DIVIDED_DECISION_BUGS: readonly PlantedBug[] = [
   ]),
 ].map((one) => rare('divided-decisions', one))
 
-/** Bugs in the formats before and after a finalization. */
+/** Bugs in the metadata formats before and after an upgrade is finalized. */
 const FINALIZATION_BUGS: readonly PlantedBug[] = [
   bug('a snapshot has the new records before the finalization', [
     'cluster/metadata/src/image/snapshot.ts',

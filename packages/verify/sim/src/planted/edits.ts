@@ -1,6 +1,6 @@
-// How a planted bug reaches the process that runs it.
+// Passes a planted bug's source edits to the process that runs it.
 
-/** Replaces `before`, which is at the index `start` of a source file. */
+/** A replacement of the text `before`, at position `start` of a source file. */
 export interface Edit {
   /** The path below `packages/`. */
   readonly file: string

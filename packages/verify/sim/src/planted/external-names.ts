@@ -1,6 +1,6 @@
 import { type ESTree, parseSync, transformSync, Visitor } from 'rolldown/utils'
 
-/** What a file uses without defining it. */
+/** The names that a file uses without defining them. */
 export interface ExternalNames {
   readonly variables: Iterable<string>
   /** Members of `this`. */
@@ -9,7 +9,7 @@ export interface ExternalNames {
   readonly members: Iterable<string>
 }
 
-/** Ignores types. Throws if the source does not parse. */
+/** Collects a file's external names, ignoring types. Throws if the source does not parse. */
 export function externalNames(file: string, source: string): ExternalNames {
   const { code, errors } = transformSync(file, source, { tsconfig: false, typescript: { onlyRemoveTypeImports: true } })
   const parsed = parseSync('stripped.mjs', code, { showSemanticErrors: true })

@@ -1,6 +1,5 @@
 import { bug, type PlantedBug } from './bug.ts'
 
-/** Bugs in fetch sessions. */
 export const FETCH_SESSION_BUGS: readonly PlantedBug[] = [
   bug('a fetch is answered with what compaction left without records, though records follow', [
     'cluster/kafka-api/src/fetch/pending-fetch.ts',

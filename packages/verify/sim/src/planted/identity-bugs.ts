@@ -1,6 +1,6 @@
 import { bug, type PlantedBug, rare } from './bug.ts'
 
-/** Bugs that mistake a topic, node or cluster for another one, or execute a request twice. */
+/** Bugs that confuse two topics, nodes or clusters, or execute a request twice. */
 export const IDENTITY_BUGS: readonly PlantedBug[] = [
   rare(
     'busy-topics',

@@ -1,4 +1,5 @@
-// Finds the code of a patch by its tokens. A patch is a fragment such as `? [] : clocks`, which no parser accepts.
+// Locates a patch in the source by matching tokens. Patches cannot be parsed, because they are fragments such as
+// `? [] : clocks`.
 import type { Patch } from './bug.ts'
 import type { Edit } from './edits.ts'
 
@@ -6,14 +7,14 @@ import type { Edit } from './edits.ts'
 export interface Sources {
   /** The text of a file; empty if it does not exist. */
   read(file: string): string
-  /** All source files of the package of a file. */
+  /** Lists all source files in the package that contains `file`. */
   packageFiles(file: string): readonly string[]
 }
 
 interface Token {
   readonly text: string
   readonly start: number
-  /** What is compared. `x`, `.x` and `this.x` are different names, and `#` is left out. */
+  /** The text by which tokens are compared. `x`, `.x` and `this.x` are different names, and `#` is ignored. */
   readonly key: string
   readonly isName: boolean
 }
@@ -21,17 +22,23 @@ interface Token {
 interface Match {
   readonly file: string
   readonly tokens: readonly Token[]
-  /** What the source has for each name of the pattern. */
+  /** Maps each name in the pattern to the matching token in the source. */
   readonly names: ReadonlyMap<string, Token>
   readonly renames: number
 }
 
-/** Templates and regular expressions are split like code. At worst that hides the rest of their line. */
+/**
+ * Matches one token. Template literals and regular expressions are tokenized like code, which at worst hides the rest
+ * of their line.
+ */
 const TOKEN =
   /\/\/.*|(?<![^\s(])\/\*[^]*?\*\/|'(?:\\.|[^'\\\n])*'|"(?:\\.|[^"\\\n])*"|#?[\w$]+|\.{3}|=>|\+\+|--|(?:&&|\|\||\?\?|[-+*<>!=])=*|\S/g
 const KEYWORD =
   /^(as|async|await|break|case|catch|const|continue|delete|else|false|for|function|if|in|instanceof|let|new|null|of|return|switch|this|throw|true|try|typeof|undefined|void|while|yield)$/
-/** Code that was both moved and renamed must keep this many names. A package has many lookalikes of shorter code. */
+/**
+ * A match in another file with renamed identifiers must keep this many names. Shorter fragments have too many false
+ * matches.
+ */
 const MIN_KEPT_NAMES = 3
 
 /** Returns the edit for a patch. Throws unless exactly one piece of code is the best match. */
@@ -63,7 +70,10 @@ function leastRenamed(matches: readonly Match[]): readonly Match[] {
   return matches.filter(({ renames }) => renames === least)
 }
 
-/** The matches that keep at least half of the names. A member that the file still uses was not renamed. */
+/**
+ * Finds the matches in which at least half of the names are unchanged. A member that the file still uses cannot have
+ * been renamed.
+ */
 function matchesIn(file: string, source: readonly Token[], pattern: readonly Token[]): Match[] {
   const isUsedMember = (name: string): boolean => name.includes('.') && source.some(({ key }) => key === name)
   const matches: Match[] = []
@@ -80,7 +90,7 @@ function matchesIn(file: string, source: readonly Token[], pattern: readonly Tok
   return matches
 }
 
-/** Returns null unless the names correspond one to one. */
+/** Pairs the pattern's names with the source's. Returns null unless they correspond one to one. */
 function pairNames(pattern: readonly Token[], tokens: readonly Token[]): Map<string, Token> | null {
   const names = new Map<string, Token>()
   for (const [at, { key, isName }] of pattern.entries()) {
@@ -92,7 +102,7 @@ function pairNames(pattern: readonly Token[], tokens: readonly Token[]): Map<str
   return new Set(Array.from(names.values(), ({ key }) => key)).size === names.size ? names : null
 }
 
-/** Spells the names of a replacement as the match does, and other members of `this` as the file does. */
+/** Applies a match's renames to the replacement. Other members of `this` are spelled as in the file. */
 function rename(replacement: string, { names }: Match, source: string): string {
   return tokenize(replacement).reduceRight((text, token) => {
     const { key, start } = token
@@ -105,7 +115,7 @@ function bare(name: string): string {
   return name.slice(name.indexOf('.') + 1)
 }
 
-/** Leaves out comments and trailing commas. */
+/** Splits code into tokens, without comments and trailing commas. */
 function tokenize(code: string): Token[] {
   const all = [...code.matchAll(TOKEN)].filter((token) => !/^\/[/*]/.test(token[0]))
   const tokens = all.map(({ 0: text, index: start }, at): Token => {

@@ -8,7 +8,7 @@ import { locate, type Sources } from './matching.ts'
 /** A planted bug, applied to the current source. */
 export interface Mutant extends PlantedBug {
   readonly edits: readonly Edit[]
-  /** The lines of the replacements as a stack trace has them, such as `cluster/raft/src/leader.ts:12:`. */
+  /** The patched lines in stack trace format, such as `cluster/raft/src/leader.ts:12:`. */
   readonly lines: readonly string[]
 }
 
@@ -19,7 +19,10 @@ const CHECKOUT: Sources = {
 
 const BUILTINS = [Object, Array, Map, Set, String, Number, Promise, Buffer]
 
-/** Throws an error that lists all broken bugs: those that match no code, or whose replacement is stale. */
+/**
+ * Applies the bugs to the current source. Throws one error that lists all bugs that match no code or have a stale
+ * replacement.
+ */
 export function createMutants(bugs: readonly PlantedBug[], sources = CHECKOUT): readonly Mutant[] {
   const problems: string[] = []
   const mutants = bugs.flatMap((bug) => {
@@ -34,7 +37,7 @@ export function createMutants(bugs: readonly PlantedBug[], sources = CHECKOUT): 
   return mutants
 }
 
-/** Returns the error in the output of a run that shows a stale replacement, or null. */
+/** Finds an error in a run's output that a stale replacement caused, or returns null. */
 export function staleError({ lines }: Mutant, output: string): string | null {
   for (const [, error = '', frame = ''] of output.matchAll(/((?:Reference|Type)Error: .*)(\n\s+at .*)?/g))
     if (/^Reference|is not a (function|constructor)/.test(error) || lines.some((line) => frame.includes(line)))
@@ -57,7 +60,10 @@ function createMutant(bug: PlantedBug, sources: Sources): Mutant {
   return { ...bug, edits, lines }
 }
 
-/** With a name that no longer exists a replacement crashes, and finding that would prove nothing. */
+/**
+ * Finds names in a replacement that no longer exist. They would cause a crash, which must not count as detecting the
+ * bug.
+ */
 function staleNames(file: string, mutated: string, sources: Sources): string[] {
   const before = externalNames(file, sources.read(file))
   const after = externalNames(file, mutated)
@@ -72,7 +78,7 @@ function staleNames(file: string, mutated: string, sources: Sources): string[] {
   ]
 }
 
-/** A bug may keep state in a member of its own, which one patch assigns and another reads. */
+/** Whether a member is state that the bug itself adds, which one patch assigns and another reads. */
 function isOwnState(name: string, edits: readonly Edit[]): boolean {
   const users = edits.filter(({ after }) => after.includes(`.${name}`))
   return users.length > 1 && users.some(({ after }) => new RegExp(`\\.${name} (\\?\\?)?= `).test(after))

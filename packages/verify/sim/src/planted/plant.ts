@@ -1,4 +1,4 @@
-// Loaded with --import. It applies the edits of a planted bug to the source of the product when that is loaded.
+// Preloaded with --import. Applies a planted bug's edits to source files as they are loaded.
 import { registerHooks } from 'node:module'
 import { applyEdits, BUG_VARIABLE, type Edit, PACKAGES } from './edits.ts'
 

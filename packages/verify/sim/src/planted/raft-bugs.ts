@@ -39,7 +39,7 @@ export const RAFT_BUGS: readonly PlantedBug[] = [
       'const free = node.votedFor === null ? node.leader === null : sameVoter(node.votedFor, from)',
       'const free = true',
     ],
-    // Otherwise two candidates in one term are too rare.
+    // These extra patches provoke two candidates in one term, which is otherwise too rare.
     ['cluster/raft/src/election.ts', '!hasPriority', 'message.term > 0'],
     [
       'cluster/raft/src/election.ts',

@@ -28,7 +28,7 @@ export const SCHEDULE_BUGS: readonly PlantedBug[] = [
     'transaction.sendAll(records, { compression })',
     'this.deps.client.producer({ lingerMs: 0, batchBytes: 512 << 10, deliveryTimeoutMs: 10_000 }).sendAll(records, { compression })',
   ]),
-  // The scheduler relies on this default, and the reader of the checks does not.
+  // Changing this default affects only the scheduler, because the checker's consumer does not rely on it.
   bug('a schedule topic is read uncommitted', [
     'sdk/client/src/consumer/options.ts',
     'committedOnly: true',

@@ -6,13 +6,13 @@ import { SeedSearch } from './seed-search.ts'
 /** The result for one bug. */
 export interface Finding {
   readonly bug: string
-  /** The violated invariant, in a run that violates nothing without the bug; null if no seed found the bug. */
+  /** The invariant that the bug violated in an otherwise passing run, or null if no seed found the bug. */
   readonly invariant: string | null
-  /** The seed that found it; -1 if none did. */
+  /** The seed that found the bug, or -1 if none did. */
   readonly seed: number
-  /** The only scenario of the runs; null if any faults happened. */
+  /** The scenario that the search was limited to, or null for random faults. */
   readonly scenario: ScenarioName | null
-  /** The number of seeds, including the one that found it. */
+  /** The number of seeds tried, including the seed that found the bug. */
   readonly seeds: number
   readonly realMs: number
   /** The error that a stale replacement threw. Such a bug does not count as found. */
@@ -26,16 +26,19 @@ export interface SearchOptions {
   readonly first: number
   readonly maxSeeds: number
   readonly jobs: number
-  /** Called for each bug when it was found, or not found by any seed. */
+  /** Called when the search for a bug ends, whether or not it was found. */
   readonly onFinding: (finding: Finding) => void
   /** Called regularly for a bug that needs many seeds. */
   readonly progress: (bug: string, seeds: number) => void
 }
 
-/** `progress` is called after each of these numbers of seeds. */
+/** The number of seeds between calls of `progress`. */
 const WORD_SEEDS = 50
 
-/** Searches for all bugs with the same seeds, in order. When no new bug is left, processes help with the remaining ones. */
+/**
+ * Searches for every bug with the same sequence of seeds. Once all searches have started, idle processes join the
+ * unfinished searches.
+ */
 export async function searchPlanted(options: SearchOptions): Promise<readonly Finding[]> {
   return new Search(options).run()
 }
@@ -44,7 +47,7 @@ class Search {
   private readonly options: SearchOptions
   private readonly searches: readonly SeedSearch[]
   private readonly findings: Finding[] = []
-  /** Whether a seed of a scenario violates nothing without a bug. */
+  /** Caches whether each seed and scenario passes without a planted bug. */
   private readonly clean = new Map<string, Promise<boolean>>()
 
   constructor(options: SearchOptions) {
@@ -67,7 +70,7 @@ class Search {
     }
   }
 
-  /** A bug for which no process searches yet, otherwise the one with the most seeds. */
+  /** Picks a bug that no process is searching for yet, or else the bug with the most seeds tried. */
   private pick(): SeedSearch | null {
     const open = this.searches.filter(({ hasNext }) => hasNext)
     const fresh = open.find(({ seeds }) => seeds === 0)

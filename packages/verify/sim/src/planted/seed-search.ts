@@ -8,7 +8,7 @@ export interface Detection {
   readonly invariant: string
 }
 
-/** Which seeds. */
+/** The seeds to search. */
 export interface SeedRange {
   readonly first: number
   readonly max: number
@@ -17,15 +17,14 @@ export interface SeedRange {
 }
 
 /**
- * Gives the seeds for one bug to the processes, in order. After the first violation no more seeds are started, but those that run are completed. So the
- * result does not depend on the number of processes.
+ * Hands out the seeds for one bug in order. After the first violation, running seeds finish but no more are started, so
+ * the result does not depend on the number of processes.
  */
 export class SeedSearch {
   readonly bug: Mutant
   realMs = 0
-  /** The search has ended. */
   over = false
-  /** A process checks whether the lowest seed also fails without the bug. */
+  /** True while a process is checking whether the lowest failing seed also fails without the bug. */
   concluding = false
   /** The error that shows that the replacement is stale. */
   broken: string | null = null
@@ -51,7 +50,7 @@ export class SeedSearch {
     return this.seeds < this.range.max && this.caught.size === 0 && !this.over && !this.concluding
   }
 
-  /** Whether no seed runs. */
+  /** Whether no seed is currently running. */
   get idle(): boolean {
     return this.open.size === 0
   }
@@ -65,7 +64,7 @@ export class SeedSearch {
     return seed
   }
 
-  /** Takes the report of a seed. A run that hung or died does not count as a find. */
+  /** Records a seed's result. A run that hung or crashed does not count as finding the bug. */
   readonly ran = ({ seed, violation, trace, realMs }: RunReport): void => {
     this.open.delete(seed)
     this.realMs += realMs
@@ -82,12 +81,12 @@ export class SeedSearch {
     return invariant === undefined ? null : { seed, invariant }
   }
 
-  /** The seed fails without the bug, too, so it does not count. */
+  /** Discards a seed that also fails without the bug. */
   drop(seed: number): void {
     this.caught.delete(seed)
   }
 
-  /** The number of seeds of the range up to this one, whether they ran or not; 0 if it is not one of them. */
+  /** Returns the 1-based position of a seed in the range, or 0 if it is not in the range. */
   countTo(seed: number): number {
     for (let count = 1, next = this.range.first - 1; count <= this.range.max && next < seed; count++) {
       next = seedAfter(next, this.bug)

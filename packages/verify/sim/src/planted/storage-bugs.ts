@@ -19,7 +19,6 @@ const LARGE_APPEND_BUGS: readonly PlantedBug[] = [
   ]),
 ].map((one) => rare('large-appends', one))
 
-/** Bugs in storage. */
 export const STORAGE_BUGS: readonly PlantedBug[] = [
   bug('a small file counts as named before its folder is synced', [
     'core/base/src/disk/small-file.ts',

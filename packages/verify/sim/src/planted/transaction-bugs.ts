@@ -1,6 +1,5 @@
 import { bug, type PlantedBug, rare } from './bug.ts'
 
-/** Bugs in transactions. */
 export const TRANSACTION_BUGS: readonly PlantedBug[] = [
   bug('a late end of a transaction ends the next one', [
     'cluster/transactions/src/coordinator/transaction.ts',

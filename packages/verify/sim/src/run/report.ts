@@ -22,10 +22,10 @@ export interface RunReport {
   readonly realMs: number
   /** How many faults of each kind had an effect. */
   readonly faults: Readonly<Record<string, number>>
-  /** How often nodes took each of the rare code paths, also if it is 0. */
+  /** How often each rare code path was taken, including those never taken. */
   readonly paths: Readonly<Record<string, number>>
   readonly counts: RunCounts
-  /** The last things that happened. Empty unless it was asked for or an invariant was violated. */
+  /** The end of the run's trace. Empty unless it was requested or an invariant was violated. */
   readonly trace: readonly TraceLine[]
 }
 
@@ -38,7 +38,7 @@ export interface RunCounts {
   readonly incarnations: number
 }
 
-/** Sums of many runs. */
+/** Totals over many runs. */
 export interface Summary {
   runs: number
   idle: number
@@ -105,7 +105,6 @@ export function printSummary(summary: Summary): string {
   ].join('\n')
 }
 
-/** Counts what clients did. */
 export function countOperations(history: readonly Operation[]): Omit<RunCounts, 'incarnations'> {
   const counts = { acked: 0, failed: 0, unknown: 0, valuesRead: 0 }
   for (const { kind, outcome, values } of history) {

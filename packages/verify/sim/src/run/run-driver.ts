@@ -6,7 +6,7 @@ import type { ViolationReport } from './report.ts'
 const S = 1_000_000
 /** How long the cluster may take to recover after the faults have ended, and then to accept writes to all partitions. */
 const SETTLE_US = 90 * S
-/** How often that is checked. */
+/** How often `waitUntil` checks its condition. */
 export const POLL_INTERVAL_US = 100_000
 /** A run with more events than this is assumed never to terminate. */
 const MAX_EVENTS = 4_000_000
@@ -33,12 +33,15 @@ export class RunDriver {
     }
   }
 
-  /** An unhandled rejection, which would terminate a real process. `IncarnationEnded` comes from a process that has already stopped itself. */
+  /**
+   * Fails the run on an unhandled rejection, which would terminate a real process. Ignores `IncarnationEnded`, which
+   * comes from a process that has already stopped.
+   */
   rejected(reason: unknown): void {
     if (!(reason instanceof IncarnationEnded)) this.fail(new Violation('unhandled-rejection', errorStack(reason)))
   }
 
-  /** Does something later, whatever happens to the machines. */
+  /** Schedules a callback that runs regardless of any machine's faults. */
   after(delayUs: number, run: () => void): void {
     this.schedule.post(delayUs, this.incarnation, run)
   }
@@ -56,7 +59,7 @@ export class RunDriver {
       throw new Violation('storm', `the run has not finished after ${MAX_EVENTS} events`)
   }
 
-  /** `why` describes what is missing, or returns null. */
+  /** Runs until `why` returns null. On timeout, reports its description as a violation of `invariant`. */
   async waitUntil(invariant: string, why: () => string | null, limitUs = SETTLE_US): Promise<void> {
     const deadline = this.schedule.nowUs + limitUs
     for (let reason = why(); reason !== null; reason = why()) {
@@ -66,7 +69,7 @@ export class RunDriver {
     }
   }
 
-  /** Waits until `begin` has called its argument. */
+  /** Calls `begin`, and runs until it calls `done`. */
   async until(invariant: string, begin: (done: () => void) => void, limitUs = SETTLE_US): Promise<void> {
     let over = false
     this.after(0, () => begin(() => (over = true)))

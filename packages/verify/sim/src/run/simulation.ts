@@ -44,9 +44,9 @@ import { Trace } from './trace.ts'
 import { finalizeRequest } from './operations/finalization.ts'
 
 const S = 1_000_000
-/** After the last write all replicas are equal within this time. */
+/** The deadline after the last write for all replicas to be equal. */
 const QUIET_US = 3 * S
-/** Then no directory of a deleted partition is left after this time. */
+/** The further time allowed for removing the directories of deleted partitions. */
 const DIRECTORY_CLEANUP_US = 10 * S
 
 /** One run of a plan: creates the cluster, runs all phases, and returns the report. */
@@ -216,12 +216,12 @@ export class Simulation implements NodeWatcher {
     })
   }
 
-  /** Whether a cluster exists that any disk must know of. */
+  /** Whether the first metadata entry is committed, so that the cluster's identity is fixed. */
   private get isBootstrapped(): boolean {
     return this.invariants.counts.raftCommits > 0
   }
 
-  /** Losses and damage that no client can notice also change what a transaction has written. */
+  /** Whether the run had no data loss or damage, which can silently change what a transaction wrote. */
   private get isLossless(): boolean {
     return this.losses.byPartition.size === 0 && !this.nemesis.done.has('damage')
   }
@@ -232,13 +232,16 @@ export class Simulation implements NodeWatcher {
     this.limits.afterEvent()
   }
 
-  /** The nodes that may stay down. The others must have everything that is committed, and the cluster must have formed, which needs all voters. */
+  /**
+   * Returns the nodes that may stay down for good. The rest must have all committed data, and the cluster must have
+   * formed, which needs all voters.
+   */
   private mayLose(): readonly number[] {
     if (this.invariants.counts.commits === 0 || !this.operations.membership.isWhole) return []
     return this.faultBudget.damagedNodes.every((id) => this.plan.lost.includes(id)) ? this.plan.lost : []
   }
 
-  /** Compares the responses to clients with the state of the nodes at once. */
+  /** Checks each response against the nodes' state as soon as a client receives it. */
   private onOperationEnded({ kind, outcome, acks, topic, partition, values }: Operation): void {
     if (outcome !== 'ok') return
     const last = values.at(-1)?.offset ?? -1
@@ -280,7 +283,7 @@ export class Simulation implements NodeWatcher {
     driver.after(S, poll)
   }
 
-  // Called by nodes.
+  // `NodeWatcher` callbacks.
 
   spawned(node: SimNode, incarnation: Incarnation, world: World): World {
     this.trace.add(hostOf(node.id), `${incarnation.name} starts`)
@@ -315,9 +318,10 @@ export class Simulation implements NodeWatcher {
     this.rarePaths.line(text)
     this.nemesis.line(node.id, text)
     this.scenarioRun?.line?.(node, text)
-    // A broker survives a failed assertion in a coordinator, and only logs it.
+    // Detect failed coordinator assertions in the log, because the broker survives them.
     if (text.includes('the coordinator failed;')) this.driver.fail(new Violation('CoordinatorNeverThrows', text))
-    // The replica then stays offline. Clients rarely notice, because the next deletion or restart ends that.
+    // This error leaves a replica offline. Detect it in the log, because the next deletion or restart usually clears it
+    // before clients notice.
     if (text.includes('the log already exists')) this.driver.fail(new Violation('LogNameIsFree', text))
     if (level === 'warn' || level === 'error') this.workload.warned?.(text)
     this.trace.add(hostOf(node.id), level === 'info' ? text : `${level}: ${text}`)

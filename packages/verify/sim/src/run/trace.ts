@@ -1,9 +1,8 @@
 import type { Operation } from '@millrace/history-checker'
 
-/** One line of the trace of a run. */
 export interface TraceLine {
   readonly atUs: number
-  /** A node, a client, the operator or the nemesis. */
+  /** The source of the line: a node, a client, the operator or the nemesis (the fault injector). */
   readonly who: string
   readonly text: string
 }
@@ -26,7 +25,7 @@ export class Trace {
 
   /** Returns the last lines in order of time, together with the last operations of clients. */
   last(count: number, history: readonly Operation[]): readonly TraceLine[] {
-    // Clients do much more than nodes log, so they get only a third of the lines.
+    // Client operations far outnumber log lines, so limit them to a third of the output.
     const operations = history
       .toSorted((a, b) => a.invokedUs - b.invokedUs)
       .slice(-Math.ceil(count / 3))
@@ -38,7 +37,7 @@ export class Trace {
   }
 }
 
-/** Formats a line: seconds, who, what. */
+/** Formats a trace line as its time in seconds, its source and its text. */
 export function printLine({ atUs, who, text }: TraceLine): string {
   return `${(atUs / 1e6).toFixed(6).padStart(11)}  ${who.padEnd(9)} ${text}`
 }

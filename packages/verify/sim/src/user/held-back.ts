@@ -3,13 +3,16 @@ import type { Client } from '@millrace/client'
 import { SeededRandom } from '@millrace/runtime'
 import type { SimulatedCluster, SimulatedProcess } from './user-workload.ts'
 
-/** The bytes per second that two consumers may read together. */
+/** The fetch quota that two consumers share, in bytes per second. */
 const RATE = 10_000
-/** A backlog of this many seconds of that rate is more than a quota accumulates. */
+/** The size of the backlog, in seconds at `RATE`. It exceeds the burst that a quota allows. */
 const BACKLOG_SECONDS = 15
 const CATCH_UP_MS = 70_000
 
-/** Programs whose requests the listener must hold back. Nothing fails meanwhile, so all of them must be executed in the end. */
+/**
+ * Returns a workload whose requests the listener has to delay. There are no faults, so every request must eventually be
+ * executed.
+ */
 export function heldBackWork(seed: number): (cluster: SimulatedCluster) => Promise<void> {
   const draw = new Draw(new SeededRandom(`held-back/${seed}`))
   return async (cluster) => {
@@ -23,7 +26,7 @@ export function heldBackWork(seed: number): (cluster: SimulatedCluster) => Promi
   }
 }
 
-/** A producer with acks=0 closes its connection while its compressed batches still wait for each other. */
+/** A producer with acks=0 closes its connection while its compressed batches are still queued in the broker. */
 async function closeAfterSending(cluster: SimulatedCluster, draw: Draw): Promise<void> {
   const process = cluster.startProcess('sender')
   const count = draw.pick([20, 60])
@@ -47,7 +50,10 @@ async function closeAfterSending(cluster: SimulatedCluster, draw: Draw): Promise
     throw new Error(`only ${written} of ${count} records with acks=0 and ${compression} were written`)
 }
 
-/** One consumer follows a topic with a part of a quota. Another one with the same quota must get the rest for its backlog. */
+/**
+ * Two consumers share a quota. One uses part of it to tail a topic, and the other must be able to use the rest to read
+ * a backlog.
+ */
 async function shareQuota(process: SimulatedProcess, draw: Draw): Promise<void> {
   const client = process.client()
   const producer = client.producer()

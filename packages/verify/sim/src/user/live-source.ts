@@ -5,10 +5,13 @@ import type { SourceBehavior } from '../run/scenarios/migration-plan.ts'
 
 const SHORT_SEGMENTS = { 'segment.ms': '400' }
 const COMPACTED = { ...SHORT_SEGMENTS, 'cleanup.policy': 'compact,delete', 'min.cleanable.dirty.ratio': '0' }
-/** Long enough for the brokers to use a new setting, and for a round of retention and compaction. */
+/** The time that brokers need to apply a new setting and run one round of retention and compaction. */
 const ROUND_MS = 3_000
 
-/** Migrates a topic whose source has this behaviour, and perhaps others. Leaders change on both sides, and consumers of both must see the same. */
+/**
+ * Migrates a topic whose source shows `behavior`, and possibly other behaviors too. Leaders change on both sides, and
+ * consumers of the source and the mirror must see the same records.
+ */
 export async function migrateLiveSource(
   migration: Migration,
   behavior: SourceBehavior,
@@ -56,7 +59,7 @@ class LiveSourceScenario {
     this.brokers = brokers
   }
 
-  /** The throttle stops the copy after a few responses, each time at another offset of the source. */
+  /** Mirrors in steps: the throttle stops the mirror after a few responses, at a different offset each time. */
   async copyInSteps(): Promise<void> {
     const { migration } = this
     const { draw, mover } = migration
@@ -73,7 +76,10 @@ class LiveSourceScenario {
     }
   }
 
-  /** The copy has the first records of a transaction whose producer never writes again, and the source deletes them together with the marker. */
+  /**
+   * Mirrors the first records of a transaction, then deletes them and the transaction marker from the source. The
+   * producer never writes again.
+   */
   async deleteMarker(): Promise<void> {
     const { migration } = this
     const { client, draw, mover, source } = migration
@@ -96,7 +102,10 @@ class LiveSourceScenario {
     await migration.write(source, draw.between(5, 20))
   }
 
-  /** Compaction keeps the source far below `retention.bytes`, and comes late after the promotion. */
+  /**
+   * Lets the mirror outgrow `retention.bytes`. Compaction keeps the source far below that limit, but does not run on
+   * the mirror until well after the promotion.
+   */
   async outgrowRetention(): Promise<void> {
     const { migration } = this
     const { cluster, mover, source } = migration
@@ -119,7 +128,10 @@ class LiveSourceScenario {
     }
   }
 
-  /** A copy may keep a key whose tombstone it has missed, but not silently, whoever leads it by then. */
+  /**
+   * Lets tombstones expire before they are mirrored. The mirror may keep the deleted keys, but must report that, even
+   * after a leader change.
+   */
   async expireTombstones(): Promise<void> {
     const { migration } = this
     const { cluster, draw, mover, source, copy } = migration
@@ -141,7 +153,7 @@ class LiveSourceScenario {
       fail('the copy keeps a key that the source has deleted, and no node has warned')
   }
 
-  /** A producer has the new address before the promotion. Its records keep their order. */
+  /** Promotes the mirror while a producer is already sending to it. The records must keep their order. */
   async promoteUnderProducer(): Promise<void> {
     const { migration } = this
     const { client, draw, mover, copy } = migration
@@ -168,7 +180,7 @@ class LiveSourceScenario {
     }
   }
 
-  /** The source has lost nothing. */
+  /** Checks that mirroring has not stopped, since the source has lost no records. */
   expectNoStop(): void {
     for (const warning of this.migration.cluster.warnings)
       if (/^the copy of \S+ has stopped/.test(warning)) fail(warning)
@@ -182,7 +194,7 @@ class LiveSourceScenario {
       if (difference !== null) fail(`verify reports for partition ${partition}: ${difference}`)
   }
 
-  /** The quota is for each client: the brokers' readers of the source, the commands, and the consumers of both sides. */
+  /** Sets a per-client quota. It applies to the brokers' mirror readers, the commands and all consumers. */
   throttle(bytesPerSecond: number | null): Promise<void> {
     const { migration } = this
     const quota = { quotas: { consumer_byte_rate: bytesPerSecond } }
@@ -190,7 +202,7 @@ class LiveSourceScenario {
     return migration.retry('the quota is set', () => migration.client.admin.quotas.alter(changes))
   }
 
-  /** Only the leader of one partition of the source compacts, so the next one has more records. */
+  /** Compacts a source partition only on its leader, so that the next leader has more records. */
   async compactOnOneLeader(): Promise<void> {
     const { migration } = this
     const { partitions = [] } = (await migration.client.admin.describeTopic(migration.source).catch(() => null)) ?? {}
@@ -198,7 +210,7 @@ class LiveSourceScenario {
     await this.stopCleaners(this.brokers.filter((id) => id !== leader))
   }
 
-  /** These brokers do not compact any more, and the others do. */
+  /** Disables compaction on the given brokers and enables it on all others. */
   async stopCleaners(stopped: readonly number[]): Promise<void> {
     const { migration } = this
     const changes = this.brokers.map((id) => ({
@@ -207,7 +219,7 @@ class LiveSourceScenario {
       changes: { 'log.cleaner.backoff.ms': stopped.includes(id) ? '3600000' : null },
     }))
     await migration.retry('the cleaners are set', () => migration.client.admin.configs.alter(changes))
-    // A cleaner that was about to run still does.
+    // Wait for any cleaner run that was already scheduled.
     await migration.mover.sleep(ROUND_MS / 2)
   }
 
@@ -229,7 +241,7 @@ class LiveSourceScenario {
     await change().catch(() => undefined)
   }
 
-  /** Lets the copy get all that the source has, and nothing more until the throttle is lifted. */
+  /** Lets the mirror catch up with the source, then stalls it until the throttle is lifted. */
   private async holdCopy(): Promise<void> {
     const { migration } = this
     await migration.caughtUp()

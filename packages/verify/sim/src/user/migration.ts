@@ -8,7 +8,7 @@ import type { SimulatedCluster, SimulatedProcess } from './user-workload.ts'
 const PARTITIONS = 2
 const KEYS = 3
 const PAUSE_MS = 200
-/** Long enough for the next poll of the groups. */
+/** A wait that is long enough for the migration to poll the source's groups again. */
 export const LOOKED_MS = 12_000
 
 /** The steps of an application that migrates a topic. Each is retried until it succeeds. */
@@ -20,13 +20,13 @@ export class Migration {
   readonly source: string
   readonly copy: string
   readonly isCompacted: boolean
-  /** It writes to both topics with the same producer id, like a producer that cuts over without a restart. */
+  /** Writes to both topics with the same producer ID, like a producer that cuts over without a restart. */
   readonly producer
   private readonly transactional
   private readonly prefix: string
-  /** The acknowledged records of the producer in the copy, by partition and offset. */
+  /** The records that the mirror topic has acknowledged to the producer, by partition and offset. */
   private readonly acked = new Map<string, string>()
-  /** The values of transactions that their program has aborted. */
+  /** The values written in transactions that the program aborted. */
   private readonly aborted = new Set<unknown>()
   private ends: readonly number[] = []
   private sent = 0
@@ -47,7 +47,7 @@ export class Migration {
     this.transactional = draw.chance(60) ? client.producer({ transactionalId: 'mover' }) : null
   }
 
-  /** Another prefix makes a second copy of the same topic. */
+  /** Starts mirroring. Pass a different prefix to create a second mirror of the same topic. */
   async begin(prefix = this.prefix): Promise<void> {
     const { client } = this
     await this.until('the copy exists', async () => {
@@ -95,7 +95,7 @@ export class Migration {
       .catch(() => undefined)
   }
 
-  /** In a compacted source most records replace or delete others. */
+  /** Draws a record. If the source is compacted, most records overwrite or delete an existing key. */
   private record(topic: string, { isKept = false } = {}): ProducerRecord {
     const { draw } = this
     const record = { topic, partition: draw.between(0, PARTITIONS - 1), value: `value ${++this.sent}` }
@@ -112,7 +112,10 @@ export class Migration {
     })
   }
 
-  /** Retries the command until nothing is missing. `forgotten` is a program that still writes to the source at first, or with `isWritten` to the copy. */
+  /**
+   * Retries the promotion until no records are missing. `forgotten` is a program that is still writing when the
+   * promotion starts: to the source, or to the mirror if `isWritten` is set.
+   */
   async promote(quietMs: number, forgotten: Promise<void> | null, { isWritten = false } = {}): Promise<void> {
     const { client, mover } = this
     await this.until('the copy is promoted', async () => {
@@ -121,7 +124,7 @@ export class Migration {
       await promote(client, client, { topics: [this.copy], quietMs, sleep: (ms) => mover.sleep(ms) })
       return false
     })
-    // What is written to the source from now on would be lost.
+    // Any record written to the source after the promotion would be lost.
     const ends = await this.listOffsets(this.source)
     await forgotten
     const last = await this.listOffsets(this.source)
@@ -144,7 +147,10 @@ export class Migration {
     })
   }
 
-  /** Before the promotion, and while nobody writes: a `read_committed` consumer gets to the end of the copy, and sees what one of the source sees. */
+  /**
+   * Checks that a `read_committed` consumer reaches the end of the mirror and sees the same records as in the source.
+   * Call this before the promotion, while nothing is being written.
+   */
   async compareViews(): Promise<void> {
     const { source, copy } = this
     const same = async (one: Promise<readonly number[]>, other: typeof one): Promise<boolean> =>
@@ -167,9 +173,9 @@ export class Migration {
         )
   }
 
-  /** After the promotion. */
+  /** Compares the mirror with its source after the promotion. */
   async check(): Promise<void> {
-    // Compaction removes aborted records, on each side at its own time.
+    // Compare only the committed records of a compacted topic: each side removes aborted records at its own pace.
     for (const isCommitted of this.isCompacted ? [true] : [false, true]) {
       const source = await this.read(this.source, isCommitted)
       const copy = await this.read(this.copy, isCommitted)
@@ -191,7 +197,7 @@ export class Migration {
     return offset < (this.ends[partition] ?? 0)
   }
 
-  /** The values by partition and offset; of a compacted topic only the last one of each key. */
+  /** Returns the values by partition and offset. For a compacted topic, returns only each key's last value. */
   async read(topic: string, committedOnly: boolean): Promise<ReadonlyMap<string, string>> {
     const found = new Map<string, readonly [position: string, value: string]>()
     const options = { assign: [{ topic }], until: 'end', key: text, value: text, committedOnly } as const
@@ -228,7 +234,7 @@ export class Migration {
     return this.until(what, () => call().then(() => true))
   }
 
-  /** Calls fail while nodes do. */
+  /** Polls until the condition holds. Errors are ignored, because calls fail during node faults. */
   async until(what: string, poll: () => Promise<boolean>): Promise<void> {
     for (let polls = 0; !(await poll().catch(() => false)); polls++) {
       if (polls > 1_000) fail(`it takes too long until ${what}`)

@@ -2,7 +2,7 @@ import { fail, LOOKED_MS, type Migration } from './migration.ts'
 
 const PARTITION = 1
 
-/** A consumer without membership commits in the copy. It keeps that offset, whatever is committed for the source. */
+/** A standalone consumer commits an offset for the mirror. Later commits for the source must not overwrite it. */
 export async function moveConsumer(migration: Migration): Promise<void> {
   const group = 'reports'
   await commit(migration, { group, topic: migration.source, offset: 1_000_000 })
@@ -13,7 +13,10 @@ export async function moveConsumer(migration: Migration): Promise<void> {
   await expectKept(migration, group)
 }
 
-/** A group that has had a member, and has its own offset in one partition of the copy, keeps those of all of them. */
+/**
+ * A group that has had a member commits an offset for one partition of the mirror. From then on, the migration must not
+ * overwrite the group's offsets for any partition.
+ */
 export async function moveMember(migration: Migration): Promise<void> {
   const { client, mover } = migration
   const group = 'billing'
@@ -23,7 +26,8 @@ export async function moveMember(migration: Migration): Promise<void> {
   await migration.caughtUp()
   await commit(migration, { group, topic: migration.source, offset: 1_000_000 })
   await copiedOffset(migration, group)
-  // A member of our client that read the copy would renew the copied offset, and so make it the group's own.
+  // Subscribe to an unrelated topic. If the member read the mirror, our client would recommit the mirrored offset,
+  // which would then count as the group's own.
   await migration.create({ name: 'invoices' })
   await migration.until('the group has had a member', async () => {
     const reader = client.consumer({ group, topics: ['invoices'], from: 'latest' })
@@ -35,7 +39,7 @@ export async function moveMember(migration: Migration): Promise<void> {
   await migration.retry('the group has an offset of its own', () =>
     client.admin.groups.alterOffsets(group, [{ topic: migration.copy, partition: 1 - PARTITION, offset: 0 }]),
   )
-  // A poll of the source that began before the member joined must not find the next commit.
+  // Wait, so that a poll of the source that began before the member joined cannot see the next commit.
   await migration.cluster.healed
   await mover.sleep(LOOKED_MS)
   await expectKept(migration, group)

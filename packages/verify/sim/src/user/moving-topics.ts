@@ -6,12 +6,15 @@ import { isSourceBehavior, drawMigrationPlan, type Hazard } from '../run/scenari
 import { moveConsumer, moveMember } from './moving-groups.ts'
 import type { SimulatedCluster } from './user-workload.ts'
 
-/** Shortly before the plan kills the leader of the source. */
+/** A time shortly before the plan kills the source's leader. */
 const BEFORE_ELECTION_MS = 19_000
 
 /**
- * A cluster copies one of its topics while programs write to it, and nodes fail. Then the copy is promoted, and the same programs write there. The copy must have the
- * records of its source at their offsets, and everything that it has acknowledged since. Groups keep the offsets that they commit themselves.
+ * Mirrors a topic within one cluster while programs write to it and nodes fail. The mirror is then promoted, and the
+ * programs switch to it.
+ *
+ * The mirror must hold the source's records at the same offsets, plus every record that it acknowledged later. Groups
+ * must keep the offsets that they committed themselves.
  */
 export function migrationWorkload(
   seed: number,
@@ -39,7 +42,10 @@ export function migrationWorkload(
   }
 }
 
-/** The first batches that a producer writes to the copy have the id, the epoch and the sequence numbers of those that it wrote to the source. */
+/**
+ * Makes a producer write to the mirror with the same producer ID, epoch and sequence numbers that it used for the
+ * source.
+ */
 async function repeatSequences(migration: Migration): Promise<void> {
   await migration.create({ name: migration.source })
   await migration.writeToEach(migration.source)
@@ -61,7 +67,7 @@ async function begin(migration: Migration): Promise<void> {
   if (draw.chance(40)) await migration.write(migration.source, draw.between(1, 40))
 }
 
-/** The source has another copy, which is further ahead. The throttle lets both resume at the same moment. */
+/** Starts a second mirror while the first is further ahead. The throttle makes both resume at the same moment. */
 async function beginSecond(migration: Migration): Promise<void> {
   await migration.write(migration.source, 30, 0)
   await migration.limitSpeed('1')
@@ -84,7 +90,8 @@ async function finish(migration: Migration, trap: Hazard): Promise<void> {
     await moveConsumer(migration)
     await moveMember(migration)
   }
-  // Faults would hold up a program for longer than the promotion looks at the source, and the promotion for longer than the others last.
+  // Some hazards depend on timing and cannot run during faults. A fault could stall a program for longer than the
+  // promotion watches the source, or delay the promotion until the hazard is over.
   const [isSlow, isOpen, isLeft] = [has('copy is slow'), has('transaction is open'), has('producer is left behind')]
   if (isLeft || trap === 'copy is slow' || trap === 'transaction is open') await cluster.healed
   if (isSlow) await fallBehind(migration)
@@ -96,7 +103,7 @@ async function finish(migration: Migration, trap: Hazard): Promise<void> {
   await migration.check()
 }
 
-/** The throttle holds the copy back, and the source may delete what was not copied yet. */
+/** Throttles the mirror, so that the source may delete records that have not been mirrored yet. */
 async function fallBehind(migration: Migration): Promise<void> {
   const { draw, mover } = migration
   await migration.limitSpeed('200')
@@ -122,7 +129,10 @@ async function leaveTransaction({ cluster, source }: Migration): Promise<void> {
   dying.kill()
 }
 
-/** Another topic has the name of the source, whose id the copy does not know. Its records must not get into the copy. */
+/**
+ * Replaces the source with a new topic of the same name, while the mirror does not know the source's topic ID. The new
+ * topic's records must not be mirrored.
+ */
 async function replaceSource(migration: Migration): Promise<void> {
   const { client, mover, draw, cluster } = migration
   await cluster.healed
@@ -137,7 +147,7 @@ async function replaceSource(migration: Migration): Promise<void> {
   await migration.create({ name: migration.source })
   await migration.write(migration.source, draw.between(1, 200))
   await mover.sleep(LOOKED_MS)
-  // A copy without records and without an id has nothing by which it could tell the topics apart.
+  // Skip empty partitions: with neither records nor a topic ID, the mirror cannot tell the two topics apart.
   const known = new Set([...before.keys()].map(parsePartition))
   for (const [position, value] of await migration.read(migration.copy, false))
     if (known.has(parsePartition(position)) && before.get(position) !== value)
@@ -145,8 +155,11 @@ async function replaceSource(migration: Migration): Promise<void> {
 }
 
 /**
- * The plan kills the second broker, and later the first one, which has led the source alone since. The second one is elected without these records, and gets
- * others at their offsets. One partition of the copy keeps its leader meanwhile, and one gets another. Neither may continue the lost records with new ones.
+ * Makes the source lose records in an unclean election. The plan kills the follower (`second`) and later the leader
+ * (`first`). The follower is then elected and writes different records at the lost offsets.
+ *
+ * One mirror partition keeps its leader meanwhile, and the other changes leaders. Neither may append the new records
+ * after the lost ones.
  */
 async function loseElection(
   migration: Migration,
@@ -183,8 +196,10 @@ async function loseElection(
 }
 
 /**
- * One partition of the source is longer than its copy again at once, the other one only in the end. The throttle hides the moment in which both are shorter.
- * Returns the position and value of each acknowledged record.
+ * Writes to the source during the election, and returns the position and value of each acknowledged record.
+ *
+ * One truncated partition grows past its mirror again immediately, the other only at the end. The throttle keeps the
+ * mirror from seeing the moment when both are shorter.
  */
 async function writeThroughElection(migration: Migration): Promise<readonly (readonly [string, string])[]> {
   const { client, cluster, draw, mover } = migration

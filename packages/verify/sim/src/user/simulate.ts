@@ -34,10 +34,13 @@ export function simulate({
   return new Simulation({ ...plan, properties: { ...plan.properties, ...properties } }, workload).run(60)
 }
 
-/** Finds the first seed whose plan has this many nodes with both roles, because its faults must fit the nodes. */
+/**
+ * Finds the first plan that has this many combined broker/controller nodes. The nodes of a plan cannot simply be
+ * replaced, because its faults refer to them.
+ */
 function planFor(seed: number, nodes: number, faults: boolean): Plan {
   for (let from = seed * 1_000; ; from++) {
-    // Small limits are made for the small records of the simulator's own clients.
+    // Use the production limits. Small limits only suit the small records of the simulator's own clients.
     const plan = { ...drawPlan(from), limits: {} }
     if (plan.nodes.length !== nodes || plan.nodes.some(({ broker, controller }) => !broker || !controller)) continue
     const clients = { count: 0, topics: [] }

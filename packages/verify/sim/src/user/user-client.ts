@@ -8,7 +8,7 @@ import { encodeValues } from '../workload/produce-batch.ts'
 
 const RETRY_US = 100_000
 const TIMEOUT_MS = 5_000
-/** The first version that returns the high watermark to every client and supports all codecs. */
+/** The first Fetch version that returns the high watermark to every client and supports all codecs. */
 const FETCH_SINCE = 10
 
 export interface TopicOptions {
@@ -42,7 +42,7 @@ export class UserClient {
     }
   }
 
-  /** Sends with acks=all until it is acknowledged, and resolves with the offset. The value may be in the log twice. */
+  /** Sends a value with acks=all and resolves with its offset. Retries may duplicate the value in the log. */
   async send(topic: string, partition: number, value: string): Promise<number> {
     const { client } = this
     const operation = this.begin(topic, partition, value)
@@ -114,7 +114,10 @@ export class UserClient {
     return this.client.view.find(topic, partition)?.leader ?? null
   }
 
-  /** Asks one broker, or any if `broker` is -1. Resolves with null if there is no connection or no response. */
+  /**
+   * Sends a request to `broker`, or to any broker if it is -1. Resolves with null if there is no connection or no
+   * response.
+   */
   private request<Q, R>(api: Api<Q, R>, broker: number | null, request: Q, floor = 0): Promise<R | null> {
     const { view, connections } = this.client
     const address = broker === -1 ? view.anyAddress() : broker === null ? null : view.addressOf(broker)

@@ -32,10 +32,9 @@ export interface SimulatedCluster {
   readonly warnings: ReadonlySet<string>
 }
 
-/** The range of connection numbers of one client. No client has more connections. */
+/** The number of connection IDs reserved for each client, which is more than any client uses. */
 const CONNECTIONS_OF_A_CLIENT = 100_000
 
-/** What a user's workload needs. */
 export interface UserLoadDeps {
   readonly env: SimEnv
   readonly options: Pick<WorkloadOptions, 'bootstrap' | 'onOperationEnded'>

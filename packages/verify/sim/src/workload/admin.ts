@@ -48,7 +48,7 @@ export class Admin implements Role {
   }
 
   wake(): void {
-    // It has a timer of its own.
+    // Nothing to do: this role runs on its own timer.
   }
 
   died(): void {
@@ -104,7 +104,7 @@ export class Admin implements Role {
 
   private changeConfig(topic: PlannedTopic, connection: WireConnection): void {
     const { draw, context } = this.client
-    // Never below the value in the plan, because the fault budget depends on it.
+    // Never lower `min.insync.replicas` below the planned value, which determines how many faults are safe.
     const min = Math.min(topic.replicas, ...context.topics.map(({ minInSync }) => minInSync))
     const configs: Record<string, string> = {
       ...drawSettings(draw),
@@ -159,7 +159,10 @@ export class Admin implements Role {
     })
   }
 
-  /** Sometimes asks for more partitions of a topic that must never get any, because they decide where its coordinators are. */
+  /**
+   * Adds a partition. Sometimes targets a coordinator topic instead, which must never grow because its partition count
+   * determines where the coordinators are.
+   */
   private addPartition(topic: PlannedTopic, connection: WireConnection): void {
     const { draw, view } = this.client
     const name = draw.chance(70) ? topic.name : draw.pick([OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC])
@@ -189,7 +192,7 @@ export class Admin implements Role {
     const { partition } = draw.pick(partitions)
     const topicPartition = { topic: topic.name, partition }
     if (draw.chance(10)) return this.move(connection, topicPartition, null)
-    // Most reassignments complete so soon that only a cancellation right behind them finds them in progress.
+    // Cancel immediately, because most reassignments complete too quickly for a later cancellation.
     this.move(connection, topicPartition, target, (isBegun) => {
       if (isBegun && draw.chance(40) && !this.client.context.quiet) this.move(connection, topicPartition, null)
     })
@@ -271,7 +274,7 @@ export class Admin implements Role {
   }
 }
 
-/** Errors after which nothing was changed. After a timeout or the loss of the controller that is unknown. */
+/** Errors that guarantee that nothing was changed. A timeout or the loss of the controller does not. */
 const REFUSED: ReadonlySet<number> = new Set([
   ErrorCode.OFFSET_OUT_OF_RANGE,
   ErrorCode.INVALID_PARTITIONS,

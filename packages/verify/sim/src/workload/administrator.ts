@@ -2,9 +2,9 @@ import type { Api } from '@millrace/protocol'
 import type { Role, SimClient } from './client.ts'
 import type { WireConnection } from './wire.ts'
 
-/** A request of an operator. Whether it had an effect is seen in the state of the cluster. */
+/** An operator's request. The caller checks the cluster's state to find out whether it took effect. */
 export interface AdminRequest {
-  /** Sends it, and calls `ended` with or without a response. */
+  /** Sends the request, and calls `ended` when it finishes, with or without a response. */
   send(connection: WireConnection, ended: () => void): void
 }
 
@@ -14,7 +14,7 @@ export function adminRequest<Q, R>(api: Api<Q, R>, request: Q): AdminRequest {
 
 const POLL_INTERVAL_US = 300_000
 
-/** Sends what an operator wants next, one request after the other. */
+/** Sends an operator's requests, one at a time. */
 export class Administrator implements Role {
   private readonly client: SimClient
   private readonly next: () => AdminRequest | null
@@ -26,7 +26,7 @@ export class Administrator implements Role {
   }
 
   wake(): void {
-    // It has a timer of its own.
+    // Nothing to do: this role runs on its own timer.
   }
 
   private poll(): void {

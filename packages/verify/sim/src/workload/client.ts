@@ -6,14 +6,14 @@ import { Connections } from './connections.ts'
 import type { PlannedTopic, WorkloadOptions, WorkloadRates } from './shape.ts'
 import type { WireConnection } from './wire.ts'
 
-/** What clients run on. */
+/** The simulated environment in which clients run. */
 export interface SimEnv {
   readonly schedule: Schedule
   readonly network: Pick<Network, 'streams' | 'breakStreams'>
   readonly random: Random
 }
 
-/** What the clients of a workload share. */
+/** The state shared by the clients of a workload. */
 export interface WorkloadContext {
   readonly env: SimEnv
   readonly bootstrap: readonly Address[]
@@ -22,30 +22,30 @@ export interface WorkloadContext {
   readonly topics: PlannedTopic[]
   /** Topics that are deleted and created again; null in runs without them. */
   readonly recurring: { readonly names: readonly string[] } | null
-  /** No client starts new operations. */
+  /** Whether clients must stop starting new operations. */
   readonly quiet: boolean
   /** Adds an operation to the history. */
   begun(operation: Operation): void
-  /** An operation has completed, and its outcome is set. It is added to the history if it is not there yet. */
+  /** Called when an operation has completed and its outcome is set. Adds it to the history if necessary. */
   ended(operation: Operation): void
-  /** A broker reports missing records. Absent if that cannot be checked. */
+  /** Called when a broker reports missing records. Undefined if the run cannot verify such reports. */
   readonly denied?: WorkloadOptions['denied']
 }
 
-/** The task of a client: producer, consumer, admin and others. */
+/** The behavior of a simulated client, such as producer, consumer or admin. */
 export interface Role {
   /** Called when a connection is ready, when the metadata has changed, and after a pause. */
   wake(): void
-  /** The client has exited. Its pending operations never complete. */
+  /** Called when the client has exited. Its pending operations never complete. */
   died?(): void
 }
 
 export interface ClientOptions {
   readonly host: string
-  /** Unique in the run. The values that the client sends start with it. */
+  /** The client's name, which is unique in the run and prefixes every value that the client sends. */
   readonly name: string
   readonly random: Random
-  /** The number of its first connection. */
+  /** The ID of the client's first connection. */
   readonly firstConnection: number
 }
 
@@ -130,7 +130,7 @@ export class SimClient {
 
 /** How often a client checks whether its metadata must be refreshed. */
 const REFRESH_US = 250_000
-/** The offset between the numbers of the normal and the separate connections of a client. */
+/** The gap between the IDs of a client's regular connections and those from `newConnections`. */
 const OTHER_CONNECTIONS = 50_000
-/** No set of separate connections has more. */
+/** The number of connection IDs reserved for each set of connections from `newConnections`. */
 const CONNECTIONS_OF_A_SET = 10_000

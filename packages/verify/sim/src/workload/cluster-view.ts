@@ -3,29 +3,29 @@ import { MetadataApi, type MetadataRequest, type MetadataResponse } from '@millr
 import type { Connections } from './connections.ts'
 import type { WireDeps } from './wire.ts'
 
-/** The metadata of a partition in a client. */
+/** A client's cached metadata for one partition. */
 export interface PartitionView {
   readonly topic: string
-  /** Zero if the version does not have it. */
+  /** The topic ID, or the zero UUID if the Metadata version has no topic IDs. */
   readonly topicId: Uuid
   readonly partition: number
-  /** -1 if it is unknown. */
+  /** The leader's broker ID, or -1 if it is unknown. */
   leader: number
-  /** -1 if the version does not have it. */
+  /** The leader epoch, or -1 if the Metadata version has no leader epochs. */
   epoch: number
 }
 
 /** The minimum time between two Metadata requests, and the time after which metadata is refreshed anyway. */
 const PAUSE_US = 100_000
 const EVERY_US = 3_000_000
-/** From this version on an empty list of topics does not mean all topics. */
+/** The first Metadata version in which null, rather than an empty list, requests all topics. */
 const NULL_MEANS_ALL_SINCE = 1
 const IDS_SINCE = 10
 const EPOCHS_SINCE = 7
 /** The prefix of internal topics, and of topics that only one client uses. Other clients ignore them. */
 export const INTERNAL = '__'
 
-/** Version 0 returns an error if replicas are offline, although the partition has a leader. */
+/** The error codes with which a partition still has a leader. Metadata v0 reports offline replicas as an error. */
 const LED: ReadonlySet<number> = new Set([ErrorCode.NONE, ErrorCode.REPLICA_NOT_AVAILABLE])
 
 /** The cluster metadata of a client. A response with an older leader epoch does not replace what is known about a partition. */
@@ -60,17 +60,16 @@ export class ClusterView {
     return this.byName.get(topic) ?? []
   }
 
-  /** Needs topic ids from now on. */
+  /** From now on, uses a Metadata version that includes topic IDs. */
   wantIds(): void {
     this.minVersion = Math.max(this.minVersion, IDS_SINCE)
   }
 
-  /** Needs leader epochs from now on, which also protect against old metadata. */
+  /** From now on, uses a Metadata version that includes leader epochs, which also reveal stale metadata. */
   wantEpochs(): void {
     this.minVersion = Math.max(this.minVersion, EPOCHS_SINCE)
   }
 
-  /** The name of a topic, by its id. */
   nameOf(topicId: Uuid): string | null {
     return this.namesById.get(topicId) ?? null
   }
@@ -79,7 +78,7 @@ export class ClusterView {
     return this.idsByName.get(topic) ?? null
   }
 
-  /** The address of a broker. */
+  /** The IDs of the known brokers, in ascending order. */
   get brokerIds(): readonly number[] {
     return [...this.brokers.keys()].sort((a, b) => a - b)
   }
@@ -100,7 +99,7 @@ export class ClusterView {
     return draw.pick(known)
   }
 
-  /** The metadata was wrong, and must be refreshed. */
+  /** Marks the metadata as stale, so that it is refreshed. */
   invalidate(): void {
     this.wanted = true
     this.refresh()
@@ -133,7 +132,7 @@ export class ClusterView {
     this.updated()
   }
 
-  /** Forgets the partitions of an earlier topic of that name, because the leader epochs of another topic start again. */
+  /** Records a topic's ID. If the topic was recreated, forgets its old partitions, because leader epochs restart. */
   private updateId(name: string, topicId: Uuid): void {
     const known = this.idsByName.get(name)
     if (known === topicId) return
@@ -164,7 +163,10 @@ export class ClusterView {
   }
 }
 
-/** Old versions cannot disable auto-creation, so it is always enabled. A request without topic names creates no topic. */
+/**
+ * Builds a Metadata request for all topics. Auto-creation stays enabled because old versions cannot disable it. That is
+ * harmless, since the request names no topic.
+ */
 function buildRequest(version: number): MetadataRequest {
   return {
     topics: version < NULL_MEANS_ALL_SINCE ? [] : null,

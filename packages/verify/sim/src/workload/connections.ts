@@ -3,7 +3,7 @@ import { WireConnection, type WireDeps } from './wire.ts'
 
 interface Slot {
   connection: WireConnection | null
-  /** No new connection before this time. */
+  /** The earliest time for the next connection attempt. */
   retryAtUs: number
   failures: number
 }
@@ -11,11 +11,11 @@ interface Slot {
 const FIRST_BACKOFF_US = 50_000
 const MAX_BACKOFF_US = 1_000_000
 
-/** Is called when the connections of a client change. */
+/** Callbacks for changes in a client's connections. */
 export interface ConnectionsOwner {
-  /** A connection is ready, or a failed one may be opened again. */
+  /** Called when a connection is ready, or when a failed connection may be retried. */
   wake(): void
-  /** A connection ended. */
+  /** Called when a connection has closed. */
   lost(): void
 }
 
@@ -33,7 +33,7 @@ export class Connections {
     this.owner = owner
   }
 
-  /** The connection to this broker, or null if it is not ready. It is opened then. */
+  /** Returns the connection to this broker if it is ready. Otherwise starts connecting and returns null. */
   to(address: Address): WireConnection | null {
     const key = formatAddress(address)
     const slot = getOrInsert(this.slots, key, () => ({ connection: null, retryAtUs: 0, failures: 0 }))

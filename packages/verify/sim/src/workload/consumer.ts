@@ -9,13 +9,16 @@ import { Lookups } from './lookups.ts'
 import { Cursor } from './cursor.ts'
 import type { WireConnection } from './wire.ts'
 
-/** In earlier versions a broker does not return batches that are compressed with zstd. */
+/** The first Fetch version that can return zstd-compressed batches. */
 const ZSTD_SINCE = 10
 const EPOCH_SINCE = 9
 const LOG_START_SINCE = 5
 const BACKOFF_US = 100_000
 
-/** The percentage of requests in a session with a wrong epoch. As many end the session, and as many switch between topic names and ids. */
+/**
+ * The percentage of fetch session requests that use a wrong epoch. The same percentage closes the session, and the same
+ * percentage switches between topic names and IDs.
+ */
 const SESSION_FAULT_PERCENT = 1
 
 type Topic = { topic: string; topicId: Uuid; partitions: FetchRequest['topics'][number]['partitions'][number][] }
@@ -28,7 +31,6 @@ interface RequestedPartition {
   readonly epoch: number
 }
 
-/** An in-flight Fetch request. */
 interface InFlightFetch {
   readonly broker: number
   readonly invokedUs: number
@@ -38,7 +40,7 @@ interface InFlightFetch {
   readonly asked: readonly RequestedPartition[]
 }
 
-/** How a consumer reads. It is random for most consumers. */
+/** A consumer's settings. Most consumers draw them at random. */
 export interface ConsumerOptions {
   readonly final: boolean
   readonly maxBytes: number
@@ -47,9 +49,9 @@ export interface ConsumerOptions {
   readonly maxWaitMs: number
   readonly isolationLevel: 0 | 1
   readonly thinkUs: number
-  /** The percentage of fetches with the current leader epoch. At 100 the consumer requires a version that has it. */
+  /** The percentage of fetches that include the leader epoch. At 100, only Fetch versions with that field are used. */
   readonly fencedPercent: number
-  /** Whether it uses fetch sessions (KIP-227), and topic ids if the version has them. */
+  /** Whether the consumer uses fetch sessions (KIP-227), and topic IDs where the version supports them. */
   readonly sessions: boolean
   readonly topicIds: boolean
 }
@@ -70,7 +72,7 @@ export class Consumer implements Role {
   private readonly options: ConsumerOptions
   private readonly lookups: Lookups
   private readonly polling = new Set<number>()
-  /** The in-flight requests, by broker. */
+  /** The fetch sessions, by broker ID. */
   private readonly sessions = new Map<number, ClientFetchSession>()
   private polls = 0
 
@@ -146,7 +148,7 @@ export class Consumer implements Role {
       options.sessions ? SESSIONS_SINCE : 0,
     ]
     const known = options.topicIds && cursors.every(({ view }) => client.view.idOf(view.topic) !== null)
-    // A client that does not know the id of a topic uses names again, even within a session.
+    // Occasionally fall back to topic names within a session, as a client does when it lacks a topic ID.
     const byId = known && !client.draw.chance(SESSION_FAULT_PERCENT)
     return connection.version(FetchApi, Math.max(...floors), byId ? FetchApi.versions[1] : IDS_SINCE - 1)
   }
@@ -162,7 +164,7 @@ export class Consumer implements Role {
     return client.draw.pick(['ends', 'ends', 'repeats', 'skips'])
   }
 
-  /** Puts another partition first in each request, because a response may be full before the last one. */
+  /** Rotates the partition order for each request, so that full responses do not starve the last partition. */
   private rotate(cursors: readonly Cursor[]): readonly Cursor[] {
     const first = this.polls++ % cursors.length
     return [...cursors.slice(first), ...cursors.slice(0, first)]

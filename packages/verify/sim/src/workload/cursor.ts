@@ -14,7 +14,7 @@ export class Cursor {
   moved = true
   /** The leader epoch of the last batch that was read; -1 if there is none. */
   batchEpoch = -1
-  /** Leaders of earlier epochs are not asked, because they may not have the records that were read. */
+  /** The lowest leader epoch to fetch from. Earlier leaders may lack records that were already read. */
   minEpoch = -1
   /** The last leader epoch in which the log was checked for truncation. */
   comparedEpoch = -1
@@ -27,7 +27,6 @@ export class Cursor {
     this.view = view
   }
 
-  /** Continues at another position. */
   moveTo(start: Start): void {
     this.start = start
     this.offset = null

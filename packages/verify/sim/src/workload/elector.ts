@@ -20,7 +20,7 @@ export class Elector implements Role {
   }
 
   wake(): void {
-    // It has a timer of its own.
+    // Nothing to do: this role runs on its own timer.
   }
 
   private request(): void {

@@ -2,7 +2,7 @@ import { LONG_MAX, type Uuid, ZERO_UUID } from '@millrace/base'
 import type { TopicPartition } from '@millrace/history-checker'
 import type { FetchRequest } from '@millrace/protocol'
 
-/** The fields that only replicas and fetch sessions use. A consumer has this replica id. */
+/** A consumer's values for the Fetch fields that only replicas and fetch sessions use. */
 export const PLAIN_FETCH = {
   clusterId: null,
   replicaId: -1,
@@ -16,7 +16,7 @@ export const PLAIN_FETCH = {
 type FetchedPartition = FetchRequest['topics'][number]['partitions'][number]
 type ConsumerFields = 'partition' | 'fetchOffset' | 'currentLeaderEpoch' | 'partitionMaxBytes'
 
-/** A partition as consumers request it. */
+/** Builds a partition entry for a consumer's Fetch request. */
 export function partitionToFetch(fields: Pick<FetchedPartition, ConsumerFields>): FetchedPartition {
   return { ...fields, lastFetchedEpoch: -1, logStartOffset: -1, replicaDirectoryId: ZERO_UUID, highWatermark: LONG_MAX }
 }

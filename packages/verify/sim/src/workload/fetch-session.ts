@@ -23,14 +23,14 @@ interface SessionPartition {
   readonly topic: string
   readonly topicId: Uuid
   readonly partition: RequestedPartition
-  /** The last value from the broker in this session; -1 if there is none, or after an error. */
+  /** The last high watermark received in this session, or -1 initially and after an error. */
   highWatermark: number
 }
 
 /**
- * A fetch session with one broker (KIP-227). Within a session a request contains only partitions that were added, changed or removed, and a response only
- * partitions with something new. There is only one request at a time. After an error, or without a response, the next request contains everything and starts
- * a new session.
+ * A fetch session with one broker (KIP-227), with one request in flight at a time. Requests list only added, changed or
+ * removed partitions, and responses only partitions with updates. After an error or a lost response, a full request
+ * starts a new session.
  */
 export class ClientFetchSession {
   private id = NO_SESSION
@@ -49,7 +49,7 @@ export class ClientFetchSession {
     const sessionId = this.id
     if (this.step === 'ends') return { ...request, sessionId, sessionEpoch: FINAL }
     if (this.epoch === INITIAL) return { ...request, sessionId, sessionEpoch: INITIAL }
-    // At the start of a session the repeated epoch would be 0, which means a new session.
+    // Do not repeat epoch 0, which would start a new session instead of being rejected.
     const wrong = this.step === 'repeats' && this.epoch > 1 ? this.epoch - 1 : this.epoch + 1
     const sessionEpoch = this.step === 'goes on' ? this.epoch : wrong
     return {
@@ -108,7 +108,7 @@ export class ClientFetchSession {
       .filter(({ partitions }) => partitions.length > 0)
   }
 
-  /** Partitions that are not read any more, or whose topic has a new id. */
+  /** Returns the partitions to remove from the session: those no longer read, and those whose topic ID changed. */
   private forgotten(before: ReadonlyMap<string, SessionPartition>): { forgottenTopicsData: ForgottenTopic[] } {
     const forgottenTopicsData: ForgottenTopic[] = []
     for (const [name, { topic, topicId, partition }] of before) {

@@ -15,7 +15,7 @@ import { DAMAGED, decodeValue } from './values.ts'
 export interface Fetched {
   readonly values: readonly FetchedValue[]
   readonly batches: number
-  /** The offset of the next fetch, after the last batch, even if that is damaged. */
+  /** The next offset to fetch. It follows the last batch, even if that batch is corrupt. */
   readonly next: number
   /** The leader epoch of the last batch; -1 if there is none. */
   readonly leaderEpoch: number
@@ -28,7 +28,10 @@ interface FetchedValue {
 
 const INFLATE_LIMIT = 64 * 1024 * 1024
 
-/** Reads batches as a client does, without the markers of transactions. A damaged batch becomes one value that was never sent. */
+/**
+ * Decodes batches as a client does, skipping transaction markers. A corrupt batch yields a single placeholder value
+ * that no producer sends.
+ */
 export function readFetched(records: Uint8Array | null, from: number): Fetched {
   const values: FetchedValue[] = []
   const batches = records === null ? [] : splitBatches(records)
@@ -43,7 +46,7 @@ export function readFetched(records: Uint8Array | null, from: number): Fetched {
   return { values, batches: batches.length, next, leaderEpoch: epoch }
 }
 
-/** Opens a batch as clients do, which check the CRC first. Returns what is wrong with it if it cannot be opened. */
+/** Verifies a batch's CRC, as clients do, and returns a reader for it or a description of the problem. */
 export function openBatch(batch: Uint8Array): RecordReader | string {
   if (!crcMatches(batch, 0)) return 'a batch with a wrong CRC'
   try {
@@ -55,7 +58,7 @@ export function openBatch(batch: Uint8Array): RecordReader | string {
   }
 }
 
-/** Returns what is wrong with the batch, or null. */
+/** Appends the batch's values to `values`. Returns a description of the problem if it is corrupt, or null. */
 function readBatch(batch: Uint8Array, from: number, values: FetchedValue[]): string | null {
   const reader = openBatch(batch)
   if (typeof reader === 'string') return reader
@@ -70,7 +73,7 @@ function readBatch(batch: Uint8Array, from: number, values: FetchedValue[]): str
   }
 }
 
-/** Keys and headers contain the name of the value, so that they can be checked. */
+/** Returns the name of a record's value. Also checks the key and the headers, which repeat that name. */
 function readValueName(reader: RecordReader): string {
   const name = decodeValue(reader.value)
   if (reader.hasKey && decodeValue(reader.key) !== name) return `${DAMAGED}: ${name} has a wrong key`

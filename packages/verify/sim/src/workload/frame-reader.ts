@@ -6,7 +6,7 @@ const MAX_FRAME_BYTES = 64 * 1024 * 1024
 /** Splits a byte stream into frames. Each starts with its length as int32. */
 export class FrameReader {
   private readonly deliver: (frame: Uint8Array) => void
-  /** The received part of the next frame. */
+  /** The bytes of the next frame that have arrived so far. */
   private held: Uint8Array[] = []
   private heldBytes = 0
   /** How many bytes are needed before the next step. */

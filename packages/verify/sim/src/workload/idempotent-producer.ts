@@ -23,14 +23,18 @@ import type { WireConnection } from './wire.ts'
 const MAX_IN_FLIGHT = 5
 /** The percentage of producers that request a new id when they must start new sequence numbers. The others request a higher epoch. */
 const FRESH_ID_PERCENT = 25
-/** The first batches for a partition follow each other within about this time, as those of a producer that has waited for a new topic. */
+/**
+ * The approximate interval between a partition's first batches. This imitates the burst from a producer that was
+ * waiting for a new topic.
+ */
 const BURST_US = 20_000
 const RETRY_US = 200_000
 const S = 1_000_000
 
 /**
- * An idempotent producer, as in Kafka's clients. It retries an unacknowledged batch with the same sequence number, also to a new leader, and the batches
- * after it wait. If it gives up a batch, it continues with a new epoch. So every value is in the log at most once.
+ * An idempotent producer, as in Kafka's clients, which writes each value at most once. It retries an unacknowledged
+ * batch with the same sequence number, even across leader changes, while later batches wait. After abandoning a batch,
+ * it switches to a new epoch.
  */
 export class IdempotentProducer implements Role {
   private readonly client: SimClient
@@ -39,7 +43,7 @@ export class IdempotentProducer implements Role {
   /** How long a batch is retried. */
   private readonly deliveryTimeoutUs: number
   private readonly lanes = new Map<PartitionView, Lane>()
-  /** Null until a broker has returned an id. */
+  /** The producer ID and epoch, or null until a broker has assigned them. */
   private identity: Pick<ProducerSequence, 'producerId' | 'epoch'> | null = null
   private asking: Operation | null = null
   private nextValue = 0
@@ -58,7 +62,7 @@ export class IdempotentProducer implements Role {
   }
 
   wake(): void {
-    // It has a timer of its own.
+    // Nothing to do: this role runs on its own timer.
   }
 
   died(): void {
@@ -111,7 +115,7 @@ export class IdempotentProducer implements Role {
       return this.endInit(operation, 'ok')
     }
     if (response !== null) operation.error = response.errorCode
-    // The broker has returned no id. The next attempt follows a little later.
+    // The broker returned no producer ID, so retry after a delay.
     this.client.after(RETRY_US, () => this.endInit(operation, 'info'))
   }
 
@@ -122,7 +126,7 @@ export class IdempotentProducer implements Role {
     this.client.context.ended(operation)
   }
 
-  /** A batch that was given up may still be written. So the sequence numbers after it are not used any more. */
+  /** Starts new sequence numbers after a batch is abandoned, because that batch may still be written. */
   private resetSequences(): void {
     const { identity, client } = this
     if (identity === null) return
@@ -254,7 +258,7 @@ export class IdempotentProducer implements Role {
     else this.request(connection, [head])
   }
 
-  /** Gives up a batch and all after it, because those cannot be written before it. */
+  /** Abandons a batch, along with the later batches that cannot be written without it. */
   private giveUp(batch: SequencedBatch): void {
     const { lane } = batch
     if (!lane.broken) this.resetSequences()
@@ -279,5 +283,8 @@ const NEVER: ReadonlySet<number> = new Set([
   ErrorCode.INVALID_RECORD,
 ])
 
-/** A former leader may reject the next batch as out of order. If that persists, the batches before it are lost, and the producer starts anew (KIP-360). */
+/**
+ * How many out-of-order rejections to tolerate, since a stale leader may cause them. Beyond this, the producer assumes
+ * that earlier batches were lost and resets its sequence numbers (KIP-360).
+ */
 const MAX_DENIALS = 20

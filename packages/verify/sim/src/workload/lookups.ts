@@ -9,7 +9,7 @@ const LATEST = -1
 const EARLIEST = -2
 const BACKOFF_US = 100_000
 
-/** Options; see `ConsumerOptions`. */
+/** These options have the same meaning as in `ConsumerOptions`. */
 interface LookupOptions {
   readonly final: boolean
   readonly fencedPercent: number

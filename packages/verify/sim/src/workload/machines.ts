@@ -3,19 +3,18 @@ import { type WorkloadContext, SimClient } from './client.ts'
 import { ClientProcess } from './programs/client-process.ts'
 import { drawRates } from './shape.ts'
 
-/** What the clients of a scenario run on. */
 interface MachinesDeps extends Pick<WorkloadContext, 'env' | 'bootstrap' | 'epochMs'> {
   readonly trace: (who: string, text: string) => void
 }
 
-/** Creates the processes of clients. */
+/** Creates client processes. */
 export class Machines {
   private readonly deps: MachinesDeps
   private readonly context: WorkloadContext
 
   constructor(deps: MachinesDeps, requestTimeoutMs: number) {
     const { env, bootstrap, epochMs } = deps
-    // Unlike the real client, a wire client does not add the time for which a broker may hold a fetch.
+    // Allow for a fetch's wait on the broker. The real client adds that time itself, but a wire client does not.
     const requestTimeoutUs = (requestTimeoutMs + 1_000) * 1_000
     const rates = { ...drawRates(new Draw(env.random.fork('rates'))), requestTimeoutUs }
     const ignore = (): void => undefined
@@ -33,12 +32,12 @@ export class Machines {
     }
   }
 
-  /** A process that sends its own requests. */
+  /** Creates a process that sends raw protocol requests. */
   wire(host: string, name: string): SimClient {
     return new SimClient(this.context, { host, name, random: this.deps.env.random.fork(name), firstConnection: 0 })
   }
 
-  /** A process for the real client. */
+  /** Creates a process that uses the real client. */
   process(host: string, name: string): ClientProcess {
     const { env, bootstrap, epochMs } = this.deps
     const trace = (text: string): void => this.deps.trace(name, text)

@@ -29,7 +29,7 @@ export interface OperatorDeps {
   readonly trace: (who: string, text: string) => void
 }
 
-/** Runs the commands that move partitions, with the code of the CLI and the console, and has their results checked. */
+/** Moves partitions using the real code of the CLI and the console, and submits the results for checking. */
 export class MovingOperator {
   readonly client: AdminClient
   private readonly deps: OperatorDeps

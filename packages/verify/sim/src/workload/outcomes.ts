@@ -1,8 +1,8 @@
 import { ErrorCode } from '@millrace/base'
 
 /**
- * Errors after which the batch is certainly not in the log, with any acks: the batch is invalid, or too few replicas are in sync before the append.
- * UNKNOWN_TOPIC_OR_PARTITION is one of them because no topic is deleted in these runs.
+ * Errors that guarantee that the batch was not written, whatever the acks setting: it is invalid, or the ISR was too
+ * small before the append. UNKNOWN_TOPIC_OR_PARTITION qualifies because these runs delete no topics.
  */
 const REFUSED: ReadonlySet<number> = new Set([
   ErrorCode.CORRUPT_MESSAGE,
@@ -23,15 +23,16 @@ const REFUSED: ReadonlySet<number> = new Set([
 const STORAGE_ERROR_SINCE = 4
 
 /**
- * Whether the batch is certainly not in the log, and never will be. After NOT_LEADER_OR_FOLLOWER that is certain only with acks=1. With acks=all the broker
- * also returns it if the leadership ends after the batch was written. The same is true for the errors 7, 20 and 56.
+ * Whether the error guarantees that the batch is not in the log and never will be. NOT_LEADER_OR_FOLLOWER does so only
+ * with acks=1: with acks=all, the broker may have lost leadership after the append. REQUEST_TIMED_OUT,
+ * NOT_ENOUGH_REPLICAS_AFTER_APPEND and KAFKA_STORAGE_ERROR can also follow an append.
  */
 export function excludesWrite(error: number, acks: 0 | 1 | -1, version: number): boolean {
   if (error === ErrorCode.NOT_LEADER_OR_FOLLOWER) return acks === 1 && version >= STORAGE_ERROR_SINCE
   return REFUSED.has(error)
 }
 
-/** Errors after which the request is retried with new metadata. */
+/** Whether the request should be retried with fresh metadata after this error. */
 export function isRetriable(error: number): boolean {
   return RETRIABLE.has(error)
 }

@@ -3,7 +3,6 @@ import type { Codec } from '@millrace/base'
 import { encodeBatch, type NewRecord } from '@millrace/records'
 import { encodeValue } from './values.ts'
 
-/** A value of a batch. */
 export interface NewValue {
   readonly name: string
   readonly padding: number
@@ -16,7 +15,6 @@ export interface BatchOptions {
   readonly numbered?: ProducerSequence | undefined
 }
 
-/** Encodes a batch of these values. */
 export function encodeValues(values: readonly NewValue[], { timestampMs, codec, numbered }: BatchOptions): Uint8Array {
   const records = toRecords(values, timestampMs)
   if (numbered === undefined) return encodeBatch(records, { codec })
@@ -24,7 +22,7 @@ export function encodeValues(values: readonly NewValue[], { timestampMs, codec, 
   return encodeBatch(records, { codec, producerId, producerEpoch: epoch, baseSequence: sequence })
 }
 
-/** Every third record has a key and every fifth a header; both depend on the value. */
+/** Builds the records. Every third has a key and every fifth has a header, both derived from the value. */
 export function toRecords(values: readonly NewValue[], timestampMs: number): readonly NewRecord[] {
   return values.map(({ name, padding }): NewRecord => {
     const value = encodeValue(name, padding)

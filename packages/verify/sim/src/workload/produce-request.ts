@@ -15,7 +15,6 @@ export interface Batch {
   readonly bytes: Uint8Array
 }
 
-/** The settings of a producer. */
 export interface ProduceOptions {
   readonly acks: 0 | 1 | -1
   readonly codecs: readonly Codec[]
@@ -25,7 +24,7 @@ export interface ProduceOptions {
 /** The response for one partition. */
 export type Produced = ProduceResponse['responses'][number]['partitionResponses'][number]
 
-/** Creates values that no other producer sends. `first` is the number of the first one. */
+/** Creates values that are unique to this producer, numbered from `first`. */
 export function drawValues({ name, draw, context }: SimClient, first: number): readonly NewValue[] {
   const { batchRecords, paddedPercent, paddedBytes } = context.rates
   return Array.from({ length: draw.between(1, batchRecords) }, (_, at) => ({
@@ -60,7 +59,10 @@ export function beginBatch(
   return { operation, bytes: encodeValues(values, { timestampMs, codec: client.draw.pick(codecs), numbered }) }
 }
 
-/** Chooses a partition, sometimes with others that have the same leader, and the connection to it. Null if there is none. */
+/**
+ * Chooses one or more partitions with the same leader, and the connection to that leader. Returns null if none is
+ * available.
+ */
 export function drawDestination(
   client: SimClient,
 ): { readonly connection: WireConnection; readonly partitions: readonly PartitionView[] } | null {
@@ -86,7 +88,7 @@ export function produceVersion(connection: WireConnection, { codecs }: ProduceOp
   return connection.version(ProduceApi, codecs.includes('zstd') ? ZSTD_SINCE : 0)
 }
 
-/** Creates a request with these batches. Each is for another partition. */
+/** Builds a Produce request from batches for distinct partitions. */
 export function produceRequest(batches: readonly Batch[], { acks, timeoutMs }: ProduceOptions): ProduceRequest {
   const topicData: ProducedTopic[] = []
   for (const { operation, bytes } of batches) {
@@ -103,7 +105,6 @@ interface ProducedTopic {
   readonly partitionData: { index: number; records: Uint8Array }[]
 }
 
-/** Finds the response for this batch. */
 export function findPartitionResponse({ operation }: Batch, { responses }: ProduceResponse): Produced {
   const { topic, partition } = operation
   const answer = responses

@@ -2,33 +2,33 @@ import type { ProducerSequence } from '@millrace/history-checker'
 import type { PartitionView } from './cluster-view.ts'
 import type { Batch } from './produce-request.ts'
 
-/** A batch with a sequence number that is neither acknowledged nor given up. */
+/** A pending batch of an idempotent producer: neither acknowledged nor abandoned yet. */
 export interface SequencedBatch extends Batch {
   readonly lane: Lane
-  /** It is given up after this time. */
+  /** The deadline after which the batch is abandoned. */
   readonly untilUs: number
-  /** Whether it was already sent. */
+  /** Whether the batch has been sent before. */
   repeated: boolean
-  /** Whether it must be sent again. */
+  /** Whether the batch is waiting to be resent. */
   waiting: boolean
-  /** The number of batches that were created before it. */
+  /** The number of batches created before this one. */
   readonly index: number
-  /** The number of requests that may have written it. */
+  /** The number of requests that may have written the batch. */
   possibleWrites: number
-  /** Whether all batches before it were acknowledged when it was sent last. */
+  /** Whether all earlier batches had been acknowledged when this batch was last sent. */
   wasInOrder: boolean
-  /** How often in a row it was rejected as out of order although it was not. */
+  /** How many times in a row the batch was wrongly rejected as out of order. */
   falseRejections: number
-  /** To which broker it was sent last, and when. */
+  /** The destination and time of the latest send. */
   sent: { readonly broker: number; readonly invokedUs: number }
 }
 
 /** The in-flight batches of an idempotent producer for one partition. */
 export class Lane {
   readonly view: PartitionView
-  /** In the order of their sequence numbers. */
+  /** The pending batches, in sequence order. */
   readonly queue: SequencedBatch[] = []
-  /** A batch was given up. New batches wait until all others have completed and new sequence numbers start. */
+  /** Whether a batch was abandoned. If so, new batches wait until the queue has drained and the sequence restarts. */
   broken = false
   /** The offset after the last acknowledged batch. */
   ackedEnd = 0
@@ -42,8 +42,8 @@ export class Lane {
   }
 
   /**
-   * Whether another batch may be sent. Brokers remember only the last five batches of a producer, so the count starts at the oldest in-flight batch. Later ones
-   * may already have completed at another leader.
+   * Whether another batch may be sent. Brokers remember only a producer's last five batches, so this counts all batches
+   * since the oldest in-flight one, including those that another leader has already completed.
    */
   mayTake(max: number): boolean {
     if (this.broken || this.queue.some(({ waiting }) => waiting)) return false
@@ -51,7 +51,10 @@ export class Lane {
     return this.added - oldest < max
   }
 
-  /** The sequence number of the next batch. After a change of the producer id or epoch it starts at 0, when all earlier batches have completed. */
+  /**
+   * Assigns the next batch's sequence number. After the producer ID or epoch changes, the sequence restarts at 0 once
+   * all earlier batches have completed.
+   */
   number(records: number, { producerId, epoch }: Pick<ProducerSequence, 'producerId' | 'epoch'>): ProducerSequence {
     if (this.queue.length === 0 && (producerId !== this.producerId || epoch !== this.epoch)) {
       this.producerId = producerId

@@ -39,7 +39,7 @@ export class Producer implements Role {
   private readonly sending = new Set<Sending>()
   private nextValue = 0
 
-  /** Whether it always uses acks=all. */
+  /** A `careful` producer always uses acks=all. */
   constructor(client: SimClient, { careful }: { readonly careful: boolean } = { careful: false }) {
     const { draw, context } = client
     const { rates } = context
@@ -56,7 +56,7 @@ export class Producer implements Role {
   }
 
   wake(): void {
-    // It has a timer of its own.
+    // Nothing to do: this role runs on its own timer.
   }
 
   died(): void {

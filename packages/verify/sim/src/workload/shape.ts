@@ -24,11 +24,11 @@ export interface TransactionsSpec {
   readonly timeoutMs: number
 }
 
-/** What the client of the compacted topic can learn of the cluster. */
+/** The cluster internals that the compacted topic's client may inspect. */
 export interface CompactedView {
   /** The offset up to which a broker has compacted the log. */
   cleanedEnd(broker: number): number
-  /** Whether no records were lost to damage or to an election that an operator has forced. */
+  /** Returns true if no records were lost through disk damage or a forced election. */
   isWhole(): boolean
 }
 
@@ -40,9 +40,9 @@ export interface WorkloadOptions {
   readonly topics: readonly TopicSpec[]
   /** The transactional clients. The default is none. */
   readonly transactions?: TransactionsSpec
-  /** The number of topics that are deleted and created again, and one more that stays. The default is none. */
+  /** The number of topics that are repeatedly recreated. One extra topic is never deleted. The default is none. */
   readonly recurring?: number
-  /** The wall clock at virtual time 0, for record timestamps. The default is that of the simulator. */
+  /** The wall-clock time at virtual time 0, for record timestamps. Defaults to the simulator's epoch. */
   readonly epochMs?: number
   /** After this time group members do not stall any more, and no topics are deleted. The default is never. */
   readonly calmFromUs?: number
@@ -50,13 +50,13 @@ export interface WorkloadOptions {
   readonly onOperationEnded?: (operation: Operation) => void
   /** Called when a broker reports that it lacks records. */
   readonly denied?: (denial: MissingOffsetReport) => void
-  /** For runs with compaction: what the client of `COMPACTED_TOPIC` can learn of the cluster. */
+  /** The cluster internals that the client of `COMPACTED_TOPIC` may inspect. Set only in runs with compaction. */
   readonly compacted?: CompactedView
   /** Programs that use the real client. The default is none. */
   readonly programs?: readonly ProgramPlan[]
-  /** Receives what these programs do. */
+  /** Receives trace lines from `programs`. */
   readonly trace?: (who: string, text: string) => void
-  /** Rates that are absent are random. */
+  /** Fixed rates. Any rate that is omitted is drawn at random. */
   readonly rates?: Partial<WorkloadRates>
 }
 
@@ -75,7 +75,7 @@ export interface WorkloadRates {
   readonly paddedPercent: number
   readonly paddedBytes: number
   readonly codecs: readonly Codec[]
-  /** The time between two changes of the partitions or positions of a consumer. */
+  /** The mean interval between changes to a consumer's partitions or positions. */
   readonly moveMeanUs: number
   /** The time between two crashes of a client. It restarts with another name. */
   readonly crashMeanUs: number
@@ -89,12 +89,12 @@ export interface WorkloadRates {
   readonly reassigns: boolean
   /** The percentage of idempotent producers. */
   readonly idempotentPercent: number
-  /** Whether idempotent producers ask for metadata all the time, so that they write to a new topic at once. */
+  /** Whether idempotent producers poll metadata constantly, so that they write to a new topic immediately. */
   readonly watchesTopics: boolean
   /** The number of groups, and the maximum number of members. */
   readonly groups: number
   readonly membersOfGroup: number
-  /** The percentage of groups with the classic protocol, and of static members in them. */
+  /** The percentage of groups that use the classic protocol, and the percentage of their members that are static. */
   readonly classicPercent: number
   readonly staticPercent: number
   /** The percentages of consumers that use fetch sessions and topic ids. */
@@ -102,9 +102,9 @@ export interface WorkloadRates {
   readonly topicIdPercent: number
   /** The percentage of topics whose oldest records are deleted, by DeleteRecords or retention. */
   readonly deletingPercent: number
-  /** How many clients write to recurring topics and read them. */
+  /** The number of clients that write to and read from the repeatedly recreated topics. */
   readonly visitors: number
-  /** The time between two changes of recurring topics by a client, and between two requests to them. */
+  /** The mean intervals at which a client recreates topics and sends requests to the recreated topics. */
   readonly changeMeanUs: number
   readonly visitMeanUs: number
 }
@@ -149,6 +149,6 @@ function drawCodecs(draw: Draw): readonly Codec[] {
 
 /** A topic of the run. It may not exist yet. */
 export interface PlannedTopic extends TopicSpec {
-  /** Whether its oldest records may be deleted. */
+  /** Whether the topic's oldest records may be deleted. */
   readonly deleting: boolean
 }

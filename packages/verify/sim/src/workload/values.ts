@@ -1,18 +1,16 @@
 import { assert } from '@millrace/base'
 
-/** Separates the name of a value, the length of its padding, and the padding. No name contains it. */
+/** The byte that separates a value's name, padding length and padding. No name contains it. */
 const MARK = 0x7e
-/** The maximum padding. */
+/** The maximum padding of a value, in bytes. */
 export const MAX_PADDING = 65_536
-/** All padding is a part of these bytes. Where it starts depends on the name. */
+/** The bytes from which padding is taken, starting at a position derived from the value's name. */
 const PATTERN = Buffer.alloc(MAX_PADDING + 64, Buffer.from(Array.from({ length: 64 }, (_, at) => at)))
 
-/** A value whose bytes do not match its name is read as a text with this prefix, which no client sends. */
+/** The prefix of the text that a corrupt value decodes to. No client sends a value with this prefix. */
 export const DAMAGED = '!damaged'
 
-/**
- * The bytes of a value: its unique name, and padding that depends on the name. So a reader can check that the value is complete.
- */
+/** Encodes a value as its unique name plus padding derived from that name, so that readers can detect corruption. */
 export function encodeValue(name: string, padding: number): Uint8Array {
   if (padding === 0) return Buffer.from(name, 'latin1')
   assert(padding <= MAX_PADDING, `${padding} bytes of padding, the maximum is ${MAX_PADDING}`)

@@ -21,7 +21,6 @@ import {
 import type { Incarnation, Schedule } from '@millrace/sim-world'
 import { FrameReader } from './frame-reader.ts'
 
-/** What the connections of a client share. */
 export interface WireDeps {
   readonly schedule: Schedule
   readonly streams: ByteStreams
@@ -32,11 +31,11 @@ export interface WireDeps {
   readonly requestTimeoutUs: number
 }
 
-/** Is called when the state of a connection changes. */
+/** Callbacks for changes in a connection's state. */
 export interface WireOwner {
-  /** The connection can take requests, at first or again. */
+  /** Called whenever the connection becomes able to accept requests. */
   ready(): void
-  /** The connection has closed. All in-flight requests were completed with null before. */
+  /** Called when the connection has closed, after all in-flight requests have completed with null. */
   closed(): void
 }
 
@@ -49,7 +48,9 @@ interface Pending {
   readonly answer: (response: unknown) => void
 }
 
-/** The last versions with topic names. Later versions have topic ids, which clients here use only on request. */
+/**
+ * The last version of each API that uses topic names. Later versions use topic IDs, and callers must opt in to them.
+ */
 const NAMES_TOPICS_UNTIL: ReadonlyMap<number, number> = new Map([
   [FetchApi.key, 12],
   [ProduceApi.key, 12],
@@ -91,8 +92,7 @@ export class WireConnection implements ByteHandler {
   }
 
   /**
-   * Chooses a version of an API that both sides support, in half of the cases the newest one. `floor` and `ceiling` are the lowest and the highest possible
-   * version.
+   * Chooses an API version between `floor` and `ceiling` that both sides support. Half of the time it is the newest.
    */
   version(api: Api, floor = 0, ceiling = NAMES_TOPICS_UNTIL.get(api.key) ?? api.versions[1]): number {
     const chosen = this.chosen.get(api.key)
@@ -126,7 +126,7 @@ export class WireConnection implements ByteHandler {
     this.watchFrom(dueUs)
   }
 
-  /** Sends a request without a response, which is a Produce request with acks=0. */
+  /** Sends a request that expects no response: a Produce request with acks=0. */
   sendOneWay<Q>(api: Api<Q>, version: number, request: Q): void {
     if (!this.over) this.write(encodeRequest(api, version, this.nextCorrelationId++, this.deps.clientId, request))
   }
@@ -147,7 +147,7 @@ export class WireConnection implements ByteHandler {
   }
 
   opened(): void {
-    // Earlier writes may still have to wait for the socket.
+    // Do not report readiness yet: earlier writes may still be waiting for the socket.
   }
 
   data(chunk: Uint8Array): void {
@@ -208,7 +208,7 @@ export class WireConnection implements ByteHandler {
     for (const { answer } of pending) answer(null)
   }
 
-  /** There is one timer for each connection. It runs when the oldest request times out. */
+  /** Starts the connection's single timer, which fires when the oldest request times out. */
   private watchFrom(dueUs: number): void {
     if (this.watch !== null || this.over) return
     const { schedule, incarnation } = this.deps

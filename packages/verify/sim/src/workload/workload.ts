@@ -34,7 +34,7 @@ import { FinalLedgerReader, LedgerReader } from './transactions/ledger-readers.t
 import type { TransactionalOptions } from './transactions/transactional-producer.ts'
 import { Transfers } from './transactions/transfers.ts'
 
-/** The range of connection numbers of one client. No client has more connections. */
+/** The number of connection IDs reserved for each client, which is more than any client uses. */
 const CONNECTIONS_OF_A_CLIENT = 100_000
 const POLL_INTERVAL_US = 20_000
 
@@ -45,7 +45,7 @@ interface WorkingRole extends Role {
   readonly busy: boolean
 }
 
-/** A host on which one client runs after the other, each with its own name. */
+/** A host that runs one client at a time. Each new client gets a new name. */
 interface ClientSlot {
   readonly host: string
   readonly make: (client: SimClient) => WorkingRole
@@ -54,7 +54,7 @@ interface ClientSlot {
   incarnations: number
 }
 
-/** Creates the clients of a run. They start with `start`. */
+/** Creates the clients of a run without starting them. */
 export function createWorkload(env: SimEnv, options: WorkloadOptions): Workload & { readonly rates: WorkloadRates } {
   return new SimWorkload(env, options)
 }
@@ -76,7 +76,7 @@ class SimWorkload implements Workload, WorkloadContext {
   private readonly calmFromUs: number
   private readonly onOperationEnded: WorkloadOptions['onOperationEnded']
   private readonly compacted: WorkloadOptions['compacted']
-  /** Null in runs without the real client. */
+  /** The programs that use the real client, or null if the run has none. */
   private readonly programs: Programs | null
   private readonly incarnation: Incarnation
   private readonly draw: Draw
@@ -184,7 +184,7 @@ class SimWorkload implements Workload, WorkloadContext {
     return name === undefined ? null : `no member committed an offset for ${name}`
   }
 
-  /** A temporary client has done its work. */
+  /** Runs a temporary client, and calls `done` after it has finished and exited. */
   private finally(make: (client: SimClient, ended: () => void) => Role, done: () => void): void {
     const { schedule } = this.env
     const name = `client-final.${this.clientsCreated}`
@@ -247,7 +247,7 @@ class SimWorkload implements Workload, WorkloadContext {
     const { draw, rates } = this
     const classic = draw.chance(rates.classicPercent)
     const { membersOfGroup } = rates
-    // A group with one member tests little.
+    // Favor larger groups, because a single member exercises little.
     for (let at = Math.min(draw.between(1, membersOfGroup + 1), membersOfGroup); at > 0; at--) {
       const host = `member-${this.slots.length}`
       const instanceId = classic && draw.chance(rates.staticPercent) ? `static-${host}` : null
@@ -283,7 +283,7 @@ class SimWorkload implements Workload, WorkloadContext {
     }
   }
 
-  /** How a producer runs its transactions; null in runs without them. */
+  /** Draws a producer's transaction options, or returns null if the run has no transactions. */
   private drawOptions(transactionalId: string): TransactionalOptions | null {
     const { draw, rates, transactions } = this
     if (transactions === undefined) return null

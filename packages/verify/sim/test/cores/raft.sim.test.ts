@@ -1,7 +1,10 @@
 import { describe, expect, inject, it } from 'vitest'
 import { RaftSimulation, type RaftSimulationOptions } from '../../src/cores/raft/raft-simulation.ts'
 
-/** Together they have every kind of fault. Only they count for the thresholds, which other seeds may miss by chance. */
+/**
+ * Fixed seeds that together cover every kind of fault. The coverage thresholds apply only to these, because other seeds
+ * could miss them by chance.
+ */
 const VARIED = [1, 2, 3, 4, 5, 6]
 const FIRST = Number(process.env['MILLRACE_SEED'] ?? 1)
 const SEEDS = new Set([...VARIED, ...Array.from({ length: 6 * inject('depth') }, (_, at) => FIRST + at)])

@@ -23,7 +23,7 @@ function lastLines(seed: number, kind: Kind): string {
   try {
     runGroup({ ...kind, seed, trace: (line) => lines.push(line) })
   } catch {
-    // The same violation again.
+    // Expected: the replay throws the same violation.
   }
   return lines.slice(-40).join('\n')
 }

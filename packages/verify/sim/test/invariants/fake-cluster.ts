@@ -260,11 +260,11 @@ interface FakeNode {
   replica: FakeReplica
   readonly serving: FakeReplica[]
   readonly counters: { replicaSteps: number }
-  /** The broker epoch that the broker knows; -1 for the registered one. */
+  /** The broker epoch as the broker sees it, or -1 to use the registered epoch. */
   readonly epoch: { now: number }
 }
 
-/** Three nodes whose state the test sets, with the checks of all invariants. */
+/** Three fake nodes whose state the test controls. All invariant checks run against them. */
 export class FakeCluster {
   readonly invariants: Invariants
   readonly nodes = new Map<number, FakeNode>()
@@ -369,7 +369,7 @@ export class FakeCluster {
     return this.index
   }
 
-  /** A node applies the committed metadata to its image. */
+  /** Applies the committed metadata to a node's image. */
   apply(id: number): void {
     const { image } = this.node(id)
     for (const { index, payload } of this.entries) if (index > image.index) image.apply(index, payload)
@@ -455,7 +455,7 @@ export class FakeCluster {
     ])
   }
 
-  /** The leader appends a record. It is on the leader's disk and on those of the given followers. */
+  /** Appends a record durably on the leader and on the given followers. */
   produce(leader: number, epoch: number, followers: readonly number[], text = 'x'): void {
     this.replica(leader).append(epoch, 1, text)
     this.replica(leader).sync()
@@ -467,7 +467,6 @@ export class FakeCluster {
     }
   }
 
-  /** Raises the high watermark of a replica to this offset. */
   raise(id: number, offset: number): void {
     this.replica(id).watermark(offset)
     this.ran(id)

@@ -44,7 +44,7 @@ describe('the mirror of a log', () => {
       wipes: () => 0,
     })
     mirror.follow(first.log)
-    // The same log later.
+    // Advance the same log object to its later state.
     Object.assign(first.log, second.log)
     expect(mirror.next(first.log)).toBe('cut')
     expect(mirror.follow(first.log)?.end).toBe(1)

@@ -4,7 +4,7 @@ import { drawPlan } from '../../src/run/plan/draw-plan.ts'
 
 const S = 1_000_000
 
-/** Three nodes, one topic of three replicas, nothing but the given acts. */
+/** A plan with three nodes, one topic with three replicas, and no faults other than those given. */
 export function small(changes: Partial<Plan> = {}): Plan {
   const drawn = drawPlan(1)
   return {

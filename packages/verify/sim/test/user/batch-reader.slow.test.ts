@@ -3,7 +3,7 @@ import { expect, it } from 'vitest'
 import { simulate } from '../../src/user/simulate.ts'
 
 interface Cursor {
-  /** Reads from an offset, and tells where the batches begin; null without any. */
+  /** Reads from an offset. Returns the first batch's base offset, or null if there are no batches. */
   readonly read: (partition: number, offset: number) => Promise<number | null>
   readonly write: (partition: number) => Promise<unknown>
   readonly sleep: (ms: number) => Promise<void>
@@ -60,7 +60,7 @@ it('a reader pauses after an early answer for many quiet partitions, because eac
     const readQuiet = (): Promise<unknown>[] => quiet.map((partition) => read(partition, 0))
     await Promise.all([read(0, 1), read(1, 1), ...readQuiet()])
     await Promise.all([write(0), write(1)])
-    // The batch of the first partition ends the wait of the others.
+    // The first partition's batch makes the fetch return early for the idle partitions too.
     await Promise.all([read(0, 1), ...readQuiet()])
     const next = read(1, 1)
     first = await Promise.race([next.then(() => 'batches'), sleep(50).then(() => 'a pause')])

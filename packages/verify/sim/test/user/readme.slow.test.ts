@@ -4,7 +4,7 @@ import { fileURLToPath, pathToFileURL } from 'node:url'
 import { expect, it } from 'vitest'
 
 const directory = fileURLToPath(new URL('.', import.meta.url))
-/** Imports resolve in this directory, but the type check, the linter and the test runner do not look into it. */
+/** A directory in which imports resolve, but which the type checker, linter and test runner ignore. */
 const CACHE = join(directory, '../../.cache')
 
 it('the program of the README runs, within faults, and loses nothing', async () => {

@@ -9,7 +9,7 @@ import type { WireDeps } from '../../src/workload/wire.ts'
 
 type Partition = MetadataResponse['topics'][number]['partitions'][number]
 
-/** The leader in a client's metadata after each of these answers with one partition. */
+/** Returns the leader that a client has cached after each of these single-partition Metadata responses. */
 function leadersAfter(
   updates: readonly (Partial<Partition> & { readonly topicId?: string })[],
 ): (number | undefined)[] {

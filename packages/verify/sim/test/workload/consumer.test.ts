@@ -109,7 +109,7 @@ describe('a simulated consumer', () => {
     expect(reader.polls.map(({ partition, from, values }) => [partition, from, values.length])).toEqual([[0, 0, 2]])
     expect(reader.atEnd).toEqual([false, true, false])
     expect(reader.next({})).toEqual([])
-    // Its position is the last known high watermark. That of the last partition is not.
+    // The first two partitions are at their last known high watermark, but the third is not.
     expect(reader.atEnd).toEqual([true, true, false])
     expect(reader.next({ of: [answered(1, { highWatermark: 3 })] })).toEqual([])
     expect(reader.atEnd).toEqual([true, false, false])

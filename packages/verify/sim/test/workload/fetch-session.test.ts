@@ -128,7 +128,7 @@ describe('a simulated consumer with a fetch session', () => {
     session.handleResponse(response(7, { 0: 9, 1: 8 }))
     session.buildRequest(request({ 0: 9, 1: 5 }), NAMES)
     session.handleResponse(response(7, { 1: -1 }))
-    // In versions with topic names, an id that becomes known does not make it another topic.
+    // With a name-based Fetch version, learning the topic ID does not count as a topic change.
     session.buildRequest(request({ 0: 9, 1: 5 }, OTHER_ID), NAMES)
     session.handleResponse(response(7))
     expect([0, 1, 2].map((partition) => session.highWatermarkOf('topic', partition))).toEqual([9, -1, -1])

@@ -3,7 +3,7 @@ import { CalmCluster } from './calm-cluster.ts'
 
 const PARTITIONS = 60
 
-/** How often the machines of all replicas got an input. */
+/** Returns the total number of inputs that all replica state machines have processed. */
 function steps({ nodes }: CalmCluster): number {
   return [...nodes.values()].reduce((sum, { broker }) => sum + (broker?.status().counters.replicaSteps ?? 0), 0)
 }

@@ -8,7 +8,7 @@ const TOPICS = [
   { name: 'topic-2', partitions: 1, replicas: 2, minInSync: 1 },
 ]
 
-/** Only sends with acks=all, and reads. */
+/** Rates at which clients only produce with acks=all and consume. */
 const PLAIN: Partial<WorkloadRates> = {
   thinkMeanUs: 20_000,
   requestTimeoutUs: 3_000_000,
@@ -122,7 +122,7 @@ describe('the workload against three nodes on virtual time', () => {
 
   it('uses all kinds of operations in some runs', async () => {
     const missing = new Set(ALL_KINDS)
-    // The first two seeds are enough, unless a change of the code changes the random choices.
+    // The first two seeds normally suffice. The rest are a fallback if a code change alters the random choices.
     for (const seed of [4, 7, ...Array(12).keys()]) {
       if (missing.size === 0) break
       const run = cluster(`everything ${seed}`, EVERYTHING)

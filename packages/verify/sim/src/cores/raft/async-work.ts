@@ -5,7 +5,7 @@ import type { RaftSimulation } from './raft-simulation.ts'
 
 /** The unfinished work of a member. */
 interface PendingWork {
-  /** A new object for each process. Work of an earlier process never completes. */
+  /** Incremented for each new process, so that work of an earlier process never completes. */
   incarnation: number
   syncing: boolean
   reading: boolean
@@ -15,7 +15,10 @@ interface PendingWork {
 
 const IDLE: PendingWork = { incarnation: 0, syncing: false, reading: false, fetching: false, settling: false }
 
-/** What the node around a Raft state machine does asynchronously: syncs, reads, snapshot fetches, and outputs at the end of a turn. */
+/**
+ * Simulates the asynchronous work that a node does for its Raft state machine: syncs, reads, snapshot fetches and
+ * end-of-turn outputs.
+ */
 export class AsyncWork {
   /** The mean duration of a sync. */
   syncUs: number
@@ -39,7 +42,7 @@ export class AsyncWork {
     this.laziness = 0
   }
 
-  /** The process has exited. Its unfinished work is lost. */
+  /** Discards a member's unfinished work when its process exits. */
   end(member: Member): void {
     this.busy.set(member, { ...IDLE, incarnation: this.of(member).incarnation + 1 })
   }
@@ -73,7 +76,7 @@ export class AsyncWork {
     }
   }
 
-  /** Sometimes a node combines the outputs of several inputs. */
+  /** Randomly defers an output to the end of the turn, as a node does when it batches several inputs. */
   defers(member: Member): boolean {
     if (this.laziness === 0 || this.random.below(100) >= this.laziness) return false
     const busy = this.of(member)
@@ -97,7 +100,7 @@ export class AsyncWork {
     if (snapshot !== null && snapshot.index === wants.index) member.install(snapshot)
   }
 
-  /** Runs it within this time, unless the process exits first. */
+  /** Calls `run` after a random delay of up to `maxUs`, unless the process exits first. */
   private later(member: Member, maxUs: number, run: () => void): void {
     const { incarnation } = this.of(member)
     this.sim.loop.after(1 + this.random.below(maxUs), () => {

@@ -3,7 +3,7 @@ import type { Transport, Envelope } from '@millrace/raft/model'
 import type { EventLoop } from '../event-loop.ts'
 import { chance, pick } from '../chance.ts'
 
-/** In percent of all messages. */
+/** Message fault rates, in percent. */
 export interface LinkFaults {
   readonly lost: number
   readonly doubled: number
@@ -13,20 +13,23 @@ export interface LinkFaults {
 /** A connection between two members. A new one replaces it when it breaks. */
 interface Connection {
   broken: boolean
-  /** When the last message in each direction arrives. The first is to the member with the larger id. */
+  /** The arrival time of the last message in each direction. "Up" is toward the member with the larger ID. */
   upUs: number
   downUs: number
 }
 
 const NO_FAULTS: LinkFaults = { lost: 0, doubled: 0, reordered: 0 }
-/** The maximum delay of messages from a broken connection: during an election, or long after it. */
+/**
+ * The two choices of maximum delay for messages from a broken connection, so that they arrive during an election or
+ * long after it.
+ */
 const LATE_US = [20_000, 1_000_000]
-/** All member ids are smaller. */
+/** An exclusive upper bound on member IDs. */
 const IDS = 16
 
 /**
- * Ordered connections between members. When one breaks, the messages in flight are lost, or arrive much later among those of the next connection. By
- * `rates` messages are also lost, duplicated and reordered within a connection, which does not happen in reality.
+ * Ordered connections between members. When a connection breaks, its in-flight messages are lost or arrive much later.
+ * `rates` also loses, duplicates and reorders messages within a connection, which real connections never do.
  */
 export class Links implements Transport {
   /** The mean delay of a message. */

@@ -4,7 +4,7 @@ import { LogImage, type Member } from '@millrace/raft/model'
 import { chance, weighted } from '../chance.ts'
 import type { RaftSimulation } from './raft-simulation.ts'
 
-/** How often each fault occurs. It is random for each seed, so that seeds have different kinds of faults. One seed of eight has few faults. */
+/** Injects random faults into a Raft group. The mix of faults differs by seed, and one seed in eight has few faults. */
 export class Nemesis {
   private readonly sim: RaftSimulation
   private readonly random: Random
@@ -104,14 +104,14 @@ export class Nemesis {
     this.later(() => this.sim.group.cuts.clear())
   }
 
-  /** Some of the unfinished writes may be on disk, the oldest ones first. */
+  /** Crashes a member. A random prefix of its unfinished writes survives. */
   private crash(member: Member | null): void {
     if (member === null) return
     if (chance(this.random, 50)) member.sync(this.random.below(member.writes.length + 1))
     this.sim.crash(member)
   }
 
-  /** All members lose the connection to the leader, and several become candidates. */
+  /** Disconnects the leader from all members, and makes several of them candidates. */
   private forceElection(candidates: number): void {
     const leader = this.sim.group.leader()
     for (const member of this.sim.group.all)
@@ -119,7 +119,7 @@ export class Nemesis {
     for (let at = 0; at < candidates; at++) this.sim.any()?.step({ kind: 'campaign' })
   }
 
-  /** Only one disk may be lost at a time. The last wiped node must be a voter again before the next one is wiped. */
+  /** Wipes a member's disk, but only if the previously wiped member is a voter again. */
   private wipe(): void {
     const { group } = this.sim
     const leader = group.leader()
@@ -131,7 +131,10 @@ export class Nemesis {
     group.add({ id: victim.voter.id, directoryId: toDirectoryId(++this.wipes) }, new LogImage(), true)
   }
 
-  /** Whether a member has an uncommitted change of the voters. If it became leader, it would rely on voters that the others do not have, so no other disk may be lost. */
+  /**
+   * Whether a member may have an uncommitted voter change. No disk may be wiped then, because as leader that member
+   * would use a different voter set.
+   */
   private isUndecided(): boolean {
     return this.sim.group.all.some(
       ({ machine }) => machine === null || machine.view.votersIndex > machine.view.commitIndex,
@@ -144,7 +147,7 @@ export class Nemesis {
   }
 }
 
-/** Directory ids. Each is used once. The name of a voter is for example `3b`. */
+/** Returns a unique directory ID for each wipe, such as the `b` in the voter name `3b`. */
 function toDirectoryId(wipe: number): string {
   return String.fromCodePoint(98 + (wipe % 25)).repeat(1 + Math.floor(wipe / 25))
 }

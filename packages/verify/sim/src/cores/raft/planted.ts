@@ -5,7 +5,7 @@ type Create = typeof createRaft
 
 const Mutant = mutantBase<RaftMachine>()
 
-/** `change` modifies the messages to the state machine. Null drops a message. */
+/** Plants a bug by rewriting incoming messages. If `change` returns null, the message is dropped. */
 function mutateInput(change: (message: RaftMessage, inner: RaftMachine) => RaftMessage | null): Create {
   return (config, start) =>
     new (class extends Mutant {
@@ -26,7 +26,7 @@ function mutateOutput(change: (output: RaftOutput, inner: RaftMachine) => RaftOu
     })(createRaft(config, start))
 }
 
-/** Fault weights for bugs that only a rare combination of faults shows. */
+/** Fault weights for bugs that need a rare combination of faults. */
 export const FAULT_WEIGHTS: Readonly<Record<string, Readonly<Record<string, number>>>> = {
   'a vote is lost in a crash': { brokenElection: 60 },
 }

@@ -93,7 +93,7 @@ export class RaftSimulation {
     this.every(pick(random, [50_000, 500_000]), () => this.any()?.takeSnapshot(random.below(20)))
     this.every(5_000, () => this.rounds.check())
     this.every(20_000, () => this.reconfigureVoters())
-    // If several members believe that they lead, one of them is wrong, and it must not confirm the round.
+    // Start read-index rounds on all members, to check that a stale leader cannot confirm its round.
     this.every(pick(random, [3_000, 50_000]), () => this.group.all.forEach((member) => this.rounds.begin(member)))
   }
 
@@ -105,7 +105,7 @@ export class RaftSimulation {
     this.within(60, 'the members do not agree', () => this.agree())
     const leader = this.group.leader()
     if (leader !== null) this.group.propose(leader, 'the end')
-    // A late message may still lead to a new election. Then the next leader gets the proposal.
+    // Keep proposing, because a late message may still trigger an election.
     this.within(20, 'the last proposal does not reach all members', () => {
       if (this.random.below(50) === 0) this.proposeTo(this.group.leader(), 'the end')
       return this.group.all.every((member) => member.applied.at(-1) === 'the end')
@@ -117,7 +117,7 @@ export class RaftSimulation {
     return { events: loop.events, checks, committed: committedEntries.length, confirmedRounds: confirmed, counts }
   }
 
-  /** The disk of the leader hangs permanently. The others must make progress. */
+  /** Makes the leader's disk hang permanently. The other members must still make progress. */
   private hangLeaderDisk(): void {
     const sick = this.group.leader()
     if (sick === null) return
@@ -169,7 +169,7 @@ export class RaftSimulation {
     )
   }
 
-  /** Runs it repeatedly, each time after about this time. */
+  /** Calls `run` repeatedly, at random intervals that average `periodUs`. */
   every(periodUs: number, run: () => void): void {
     this.loop.after((periodUs >>> 1) + this.random.below(periodUs), () => {
       run()
@@ -209,7 +209,10 @@ export class RaftSimulation {
     this.group.restart(member)
   }
 
-  /** Does what the node around the state machine does: unknown members become learners, and learners that have caught up replace their previous incarnations as voters. */
+  /**
+   * Manages membership as a real node does. Unknown members become learners, and a learner that has caught up replaces
+   * its previous incarnation as a voter.
+   */
   private reconfigureVoters(): void {
     const leader = this.group.leader()
     if (leader === null) return

@@ -9,7 +9,10 @@ interface Round {
   readonly committed: number
 }
 
-/** Checks read-index: after a confirmed round no other member can have committed more than this leader when the round started. */
+/**
+ * Checks read-index safety: a leader that confirms a round must have everything that any member had committed when the
+ * round began.
+ */
 export class ReadIndexChecks {
   confirmed = 0
   private readonly group: Group

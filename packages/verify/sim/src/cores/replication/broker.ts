@@ -35,7 +35,7 @@ export class SimBroker implements Observed {
   /** -1 until the metadata contains the registration of this process. */
   brokerEpoch = -1
   imageIndex = 0
-  /** The stream to the controller. Each connect creates a new one. */
+  /** The ID of the stream to the controller, which changes on each reconnect. */
   controlStream = 0
   /** The broker epoch of this process; -1 before it is registered. */
   registeredEpoch = -1
@@ -73,7 +73,7 @@ export class SimBroker implements Observed {
     this.unanswered.clear()
   }
 
-  /** Runs it now, or after a pause. It never runs in a later process. */
+  /** Calls `run` now, or when the broker's pause ends. It is dropped if the process exits first. */
   act(run: () => void): void {
     const { incarnation } = this
     const guarded = (): void => {
@@ -91,7 +91,7 @@ export class SimBroker implements Observed {
     })
   }
 
-  /** The process exits. `keep` is the number of unsynced changes that survive; Infinity if the machine keeps its power. */
+  /** Crashes the process. `keep` unsynced changes survive; pass Infinity if the machine keeps its power. */
   crash(keep: number): void {
     this.disk = this.log.reopen(keep)
     this.up = false
@@ -154,7 +154,7 @@ export class SimBroker implements Observed {
     })
   }
 
-  /** Does what follows from each step: sends frames, starts syncs, and responds to producers. */
+  /** Performs the side effects of a step: sends frames, starts syncs, and responds to producers. */
   after(): void {
     const { node } = this
     if (node === null) return
@@ -163,7 +163,7 @@ export class SimBroker implements Observed {
     if (node.log.dirty && !this.syncing) this.sync(node)
   }
 
-  /** Producers keep waiting if the same leader was elected cleanly for the next epoch. */
+  /** Carries waiting producers over to the next epoch if this broker was re-elected cleanly. */
   private leadOn({ leader, leaderEpoch, uncleanlyElected }: PartitionState): void {
     if (leader !== this.id || uncleanlyElected) return
     this.waiters = this.waiters.map(({ epoch, endOffset }) => ({

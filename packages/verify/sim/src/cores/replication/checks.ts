@@ -2,7 +2,7 @@ import { Violation } from '@millrace/history-checker'
 import type { PartitionInput, PartitionState } from '@millrace/replication'
 import type { ModelLog, ModelNode, ModelRecord } from '@millrace/replication/model'
 
-/** The state of a broker for the checks. It need not run. */
+/** The state of a broker that the checks inspect, whether or not it is running. */
 export interface Observed {
   readonly id: number
   readonly incarnation: number
@@ -11,7 +11,7 @@ export interface Observed {
   readonly log: ModelLog
   /** Whether the disk has lost acknowledged records and the controller does not know it yet. */
   readonly unaccounted: boolean
-  /** The last metadata that the state machine has got. */
+  /** The last metadata that the state machine received. */
   readonly seen: PartitionState | null
 }
 
@@ -23,12 +23,15 @@ interface Last {
   readonly incarnation: number
   readonly who: string
   epoch: number
-  /** -1 before the first step. */
+  /** The high watermark, or -1 before the first step. */
   highWatermark: number
 }
 
 interface Leadership {
-  /** Whether it started to lead before the next leader was elected. A leader that learns late of its election may lack later records. */
+  /**
+   * Whether the broker began leading before its successor was elected. A leader that learns of its election late may
+   * lack newer records.
+   */
   readonly timely: boolean
   readonly incarnation: string
   highWatermark: number
@@ -42,7 +45,7 @@ interface Leadership {
 export class Checks {
   /** The records below the highest high watermark of any leader. Consumers and producers depend on them. */
   readonly committed: ModelRecord[] = []
-  /** Records below it were deleted by request. */
+  /** The offset below which records were deleted by request. */
   deletedBelow = 0
   readonly counts = { commits: 0, truncations: 0, elections: 0 }
   private uncleanEpoch = -1
@@ -177,7 +180,7 @@ export class Checks {
     this.counts.truncations += 1
     const { isr, elr, leaderEpoch } = this.state()
     const promised = isr.includes(broker.id) || elr.includes(broker.id)
-    // A replica that learns late of an election may follow a former leader, as long as it is not in sync.
+    // An out-of-sync replica that has not learned of an election may legitimately follow the former leader.
     if ((broker.node as ModelNode).machine.leaderEpoch < leaderEpoch && !promised) return
     const end = Math.min(broker.log.endOffset, this.committed.length)
     for (let offset = Math.max(to, this.deletedBelow, broker.log.logStart); offset < end; offset++)
@@ -195,7 +198,10 @@ export class Checks {
         this.checkHasCommitted(broker, 0, () => `is in ${describeSets(this.state())} by a decision of the controller`)
   }
 
-  /** An operator has accepted, by the election in `epoch`, the loss of all records that `survivor` lacks. Earlier leaders are not checked any more. */
+  /**
+   * Accepts the loss of all records that `survivor` lacks, after an unclean election in `epoch`. Earlier leaders are no
+   * longer checked.
+   */
   uncleanElection(epoch: number, survivor: ModelLog): void {
     this.uncleanEpoch = epoch
     this.lossAccepted(survivor)
@@ -210,7 +216,7 @@ export class Checks {
     this.committed.length = Math.min(kept, this.committed.length)
   }
 
-  /** After an accepted loss a leader may know that more records were committed. They are treated as committed again. */
+  /** After an accepted loss, marks the records below the new leader's high watermark as committed again. */
   private adopt(survivor: ModelLog, highWatermark: number): void {
     for (let offset = this.committed.length; offset < highWatermark; offset++)
       this.committed[offset] = survivor.record(offset) as ModelRecord
@@ -227,7 +233,7 @@ function describeSets({ isr, elr }: PartitionState): string {
 
 function same(a: ModelRecord | undefined, b: ModelRecord | undefined): boolean {
   if (a === undefined || b === undefined) return false
-  // Records are passed on unchanged.
+  // Replicas share record objects, so identity is the fast path.
   return a === b || (a.epoch === b.epoch && a.value === b.value)
 }
 

@@ -20,7 +20,7 @@ interface Registration {
 export class ModelController {
   readonly versions: Version[] = []
   state: PartitionState
-  /** Called when records may be lost: by an unclean election, or because the disk of the last replica is lost. */
+  /** The number of unclean elections so far. */
   uncleanElections = 0
   private readonly registrations = new Map<number, Registration>()
   private readonly pagecache: boolean
@@ -51,7 +51,10 @@ export class ModelController {
     return this.registrations.get(id)?.epoch ?? -1
   }
 
-  /** Registers a new process in one atomic entry: the former process is fenced, and its leadership ends even if it is elected again. */
+  /**
+   * Registers a restarted broker in one atomic entry. This fences its previous process and ends that leadership, even
+   * if the broker is re-elected.
+   */
   register(id: number, directory: number): number {
     const before = this.registrations.get(id)
     const epoch = this.versions.length + 1
@@ -126,7 +129,8 @@ export class ModelController {
     if (request.partitionEpoch === state.partitionEpoch) {
       const left = [...state.elr, ...state.isr].filter((id) => !isr.includes(id))
       const elr = isr.length < state.minInsyncReplicas ? left : []
-      // Until every replica is back, some of them may still have records that the unclean election has lost.
+      // Keep the flag until all replicas are back in sync, because some may still have records that the unclean
+      // election discarded.
       const uncleanlyElected = state.uncleanlyElected && isr.length < state.replicas.length
       this.commit({ ...state, isr, elr, uncleanlyElected }, false)
     }

@@ -4,7 +4,7 @@ import type { Group, GroupOptions } from './group.ts'
 
 const SECOND_US = 1_000_000
 
-/** How often each fault occurs. It is random for each seed, so that seeds have different kinds of faults. */
+/** Injects random faults into a replica group. The mix of faults differs by seed. */
 export class Faults {
   private readonly group: Group
   private readonly weights: Record<string, number>
@@ -121,12 +121,13 @@ export class Faults {
 
   private crash(broker: SimBroker, keep: number): void {
     if (!broker.up) return
-    // In page-cache mode a crash of all replicas at once loses records. That is allowed, but should be rare here.
+    // In page-cache mode, spare the last eligible replica. Crashing all replicas loses records, which is allowed but
+    // should be rare.
     if (!this.group.fsync && this.isLastEligible(broker)) return
     this.group.crash(broker, keep)
   }
 
-  /** Whether no other replica runs that could lead without loss. */
+  /** Whether this is the only running replica that could lead without data loss. */
   private isLastEligible(broker: SimBroker): boolean {
     const { isr, elr } = this.group.controller.state
     return !this.group.brokers.some(

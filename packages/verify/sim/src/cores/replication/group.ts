@@ -204,7 +204,7 @@ export class Group {
 
   private readonly ticking = new Set<SimBroker>()
 
-  /** After a pause of any length a broker gets one late tick. */
+  /** Ticks every running broker. A paused broker gets a single late tick, however long the pause. */
   private tick(): void {
     for (const broker of this.brokers) {
       if (!broker.up || this.ticking.has(broker)) continue

@@ -20,7 +20,7 @@ function mutate(
       override step(input: PartitionInput): PartitionOutput {
         own.see(input)
         const changed = change(this.inner, input, own)
-        // An input that is dropped is replaced by one without effect.
+        // Replace a dropped input with a no-op.
         return this.inner.step(changed ?? { kind: 'peerOpened', peer: -1 })
       }
     })(createPartition(identity, log, history, config))
@@ -28,7 +28,7 @@ function mutate(
   }
 }
 
-/** The log end, calculated from the inputs. */
+/** Tracks the log end offset from a state machine's inputs. */
 class OwnEnd {
   endOffset: number
   generation: number
@@ -46,7 +46,7 @@ class OwnEnd {
   }
 }
 
-/** Fault weights for bugs that only a rare combination of faults shows. */
+/** Fault weights for bugs that need a rare combination of faults. */
 export const PROVOKED: Readonly<Record<string, Readonly<Record<string, number>>>> = {
   'an acknowledgement of an old session counts': {
     every: 30_000,
@@ -209,7 +209,7 @@ export const PLANTED: Readonly<Record<string, Create>> = {
   ),
 }
 
-/** Uses its own ISR proposals before the controller has decided. */
+/** Planted bug: the leader applies its ISR proposals before the controller has accepted them. */
 class UsesProposedIsr extends Mutant {
   private readonly about: 'expansion' | 'shrink'
   private remembered: (PartitionInput & { kind: 'metadata' }) | null = null
@@ -245,7 +245,7 @@ class UsesProposedIsr extends Mutant {
   }
 }
 
-/** Proposes every follower for the ISR. */
+/** Planted bug: the leader proposes every follower for the ISR. */
 class ProposesEveryFollower extends Mutant {
   private partitionEpoch = 0
   private requests = 1_000_000
@@ -264,7 +264,7 @@ class ProposesEveryFollower extends Mutant {
   }
 }
 
-/** Uses the reply to its proposal without waiting for the metadata. */
+/** Planted bug: the leader applies the response to its ISR proposal without waiting for the metadata. */
 class SkipsMetadataWait extends Mutant {
   private seen: (PartitionInput & { kind: 'metadata' }) | null = null
 
@@ -279,7 +279,7 @@ class SkipsMetadataWait extends Mutant {
   }
 }
 
-/** Ignores broker epochs (as before KIP-903). */
+/** Planted bug: broker epochs are ignored, as before KIP-903. */
 class IgnoresBrokerEpochs extends Mutant {
   private brokers: ReadonlyMap<number, BrokerState> = new Map()
 
@@ -303,7 +303,7 @@ class IgnoresBrokerEpochs extends Mutant {
   }
 }
 
-/** A new follower truncates its log to its own high watermark (as before KIP-101). */
+/** Planted bug: a new follower truncates its log to its own high watermark, as before KIP-101. */
 class TruncatesToWatermark extends Mutant {
   private endOffset: number
   private cutting = false

@@ -43,7 +43,7 @@ function converge(group: Group, quietUs: number, limitUs: number): void {
   if (before < 0) throw new Violation(REPLICATION, 'no record was committed')
 }
 
-/** Accepts a loss if no clean election is possible. That must never happen in fsync mode. */
+/** Forces an unclean election if no clean election is possible. That must never be needed in fsync mode. */
 function rescue(group: Group): void {
   const { state } = group.controller
   if (state.leader !== -1 || state.isr.length > 0 || state.elr.length > 0) return
@@ -68,7 +68,8 @@ function difference(group: Group): string | null {
       return `the high watermark of broker ${broker.id} is ${machine.highWatermark}, but the leader's log ends at ${leader.log.endOffset}`
     if (log.endOffset !== leader.log.endOffset)
       return `the log of broker ${broker.id} ends at ${log.endOffset}, the leader's log at ${leader.log.endOffset}`
-    // A replica with a larger log start has learnt of a deletion from a leader that died before the others learnt of it.
+    // A follower's log may start later than the leader's, if a previous leader died after telling only this follower of
+    // a deletion.
     if (log.logStart < leader.log.logStart)
       return `the log of broker ${broker.id} starts at ${log.logStart}, the leader's log at ${leader.log.logStart}`
     for (let offset = Math.max(log.logStart, leader.log.logStart); offset < log.endOffset; offset++) {

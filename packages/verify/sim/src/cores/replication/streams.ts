@@ -12,7 +12,7 @@ interface Stream {
   readonly brokerEpoch: number
   readonly incarnations: ReadonlyMap<SimBroker, number>
   broken: boolean
-  /** When the last message in each direction arrives, because messages keep their order. */
+  /** The arrival time of the last message in each direction, used to keep messages in order. */
   toLeaderUs: number
   toFollowerUs: number
 }
@@ -33,7 +33,7 @@ export class Streams {
     this.brokers = brokers
   }
 
-  /** The follower connects. It retries later if the other broker does not run. */
+  /** Connects a follower to a leader, and retries later if the leader is down. */
   dial(follower: SimBroker, leader: SimBroker): void {
     const { incarnation } = follower
     this.loop.after(1_000 + this.random.below(100_000), () => {
@@ -121,7 +121,9 @@ export class Streams {
     notify('leader', lastUs + this.noticeUs())
   }
 
-  /** How long a broker needs to notice a broken stream. It is mostly a reset, sometimes only a timeout. */
+  /**
+   * Returns how long a broker takes to notice a broken stream: usually quickly (a reset), sometimes slowly (a timeout).
+   */
   private noticeUs(): number {
     return 1 + this.random.below(chance(this.random, 15) ? 4_000_000 : 50_000)
   }
@@ -143,7 +145,7 @@ export class Streams {
     this.cut.clear()
   }
 
-  /** A new process connects to all other brokers. */
+  /** Connects a newly started broker to all other brokers. */
   started(broker: SimBroker): void {
     for (const other of this.brokers) if (other !== broker) this.dial(broker, other)
   }

@@ -14,7 +14,7 @@ import { openBatch } from '../../workload/fetched.ts'
 import type { Batch, BatchList } from '../batch-list.ts'
 
 const WRONG_CLOCK_MS = 3_600_000
-/** A batch is seen in the files this soon after it got its timestamp. */
+/** The longest expected delay from a batch's timestamp until it appears in the files. */
 const OBSERVED_WITHIN_MS = 1000
 
 export interface LoggedRecord {
@@ -27,15 +27,17 @@ export interface LoggedRecord {
 export interface LoggedBatch extends Batch {
   readonly bytes: number
   readonly maxTimestamp: number
-  /** When its retention begins: at its timestamp, or when it was written if a wrong clock assigned that. */
+  /**
+   * When the batch's retention period starts: its timestamp, or the true write time if a wrong clock set the timestamp.
+   */
   readonly retainedSinceMs: number
   readonly producer: number
   readonly kind: 'plain' | 'transactional' | 'commit' | 'abort'
-  /** Empty for a marker. */
+  /** The batch's records. Empty for a transaction marker. */
   readonly records: readonly LoggedRecord[]
 }
 
-/** What is in the batches of a partition, as the replicas' files have shown it. Nothing is ever deleted here. */
+/** The content of every batch seen in a partition's replicas. Nothing is ever removed from this model. */
 export class LogContent {
   private readonly committed: BatchList
   private readonly written = new Map<string, LoggedBatch>()
@@ -44,7 +46,7 @@ export class LogContent {
     this.committed = committed
   }
 
-  /** A replica has written this batch. */
+  /** Records a batch that a replica has written. */
   add(bytes: Uint8Array, nowMs: number): void {
     const batch = identify(bytes)
     if (this.written.has(batchKey(batch)) || !crcMatches(bytes, 0)) return
@@ -77,7 +79,7 @@ export class LogContent {
       yield* records.filter(({ offset }) => offset >= from && offset < to)
   }
 
-  /** How the transaction of a committed batch has ended. Other batches count as committed. */
+  /** Returns the outcome of a batch's transaction. Non-transactional batches count as committed. */
   findOutcome({ kind, producer, next }: LoggedBatch): 'commit' | 'abort' | 'open' {
     if (kind !== 'transactional') return 'commit'
     for (const later of this.between(next))
@@ -90,12 +92,12 @@ export class LogContent {
     return [...this.written.values()].filter(({ next }) => next > offset)
   }
 
-  /** No replica ever had more bytes than this from an offset on. */
+  /** Returns an upper bound on the bytes that any replica has held from `offset` on. */
   maxBytesFrom(offset: number): number {
     return this.writtenFrom(offset).reduce((sum, { bytes }) => sum + bytes, 0)
   }
 
-  /** Describes how consecutive batches differ from the committed log from `from` on, or returns null. */
+  /** Compares batches with the committed log starting at `from`. Returns a description of the difference, or null. */
   difference(batches: readonly Uint8Array[], from: number): string | null {
     const expected = this.between(from)
     for (const bytes of batches) {

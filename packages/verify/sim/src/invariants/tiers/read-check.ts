@@ -17,13 +17,16 @@ export const SPECIAL_TIMES = {
 
 export type FetchedPartition = FetchResponse['responses'][number]['partitions'][number]
 
-/** Compares one response with the model. Create it when the request is sent, which must name the current leader epoch. */
+/**
+ * Checks one response against the model. Create it when sending the request. The request must carry the current leader
+ * epoch.
+ */
 export class ReadCheck {
   readonly model: TierModel
   readonly epoch: number
   private readonly facts: TierContext
   private readonly who: string
-  /** The committed end, and the offsets below which the broker must have no records and has no local ones, at the time of the request. */
+  /** The model's committed end, confirmed deletion offset and local log start when the request was sent. */
   private readonly end: number
   private readonly goneBelow: number
   private readonly localStart: number
@@ -97,7 +100,7 @@ export class ReadCheck {
       case SPECIAL_TIMES.earliestPending:
         return (ends.has(offset) || offset <= deletedBelow) && (!hasRemote || offset >= this.localStart)
       case SPECIAL_TIMES.maxTimestamp: {
-        // As in Kafka, there is no result while the newest record is not committed.
+        // As in Kafka, the result is empty while the record with the highest timestamp is uncommitted.
         const max = offset < 0 ? Math.max(...content.writtenFrom(this.end).map((one) => one.maxTimestamp)) : timestamp
         return (
           this.isRecord(offset, timestamp) &&
@@ -114,7 +117,7 @@ export class ReadCheck {
     }
   }
 
-  /** A search may also find a marker, or nothing. */
+  /** Whether a lookup result matches the log. An empty result and a transaction marker are valid too. */
   private isRecord(offset: number, timestamp: number): boolean {
     if (offset < 0) return true
     this.exists(offset, 'a search')
@@ -139,7 +142,10 @@ export class ReadCheck {
     }
   }
 
-  /** Without a head each replica applies retention by itself, so only a start that the head has is final. */
+  /**
+   * Checks a reported log start. It is final only if the remote tier's head records it, because otherwise each replica
+   * applies retention on its own.
+   */
   private startsAt(start: number): void {
     const { model } = this
     this.exists(start, 'the log start')

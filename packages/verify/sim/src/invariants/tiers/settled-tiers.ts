@@ -1,7 +1,10 @@
 import { assertInvariant } from '../assert-invariant.ts'
 import type { TierModel } from './tier-model.ts'
 
-/** Describes what an idle partition has still to upload or delete, or returns null. `nowMs` is a time that all clocks will pass. */
+/**
+ * Describes the uploads or deletions that an idle partition still owes, or returns null. `nowMs` is a time that every
+ * clock will reach.
+ */
 export function unfinishedWork(model: TierModel, nowMs: number): string | null {
   const work = model.isTiered ? (remoteWork(model, nowMs) ?? localWork(model, nowMs)) : null
   return work === null ? null : `${work}; ${model.text}`
@@ -20,7 +23,10 @@ function remoteWork(model: TierModel, nowMs: number): string | null {
   return isDue ? `${oldest.name} is not deleted` : null
 }
 
-/** Replicas roll at different offsets, so a follower may keep one segment that has records below the leader's local log start. */
+/**
+ * Describes pending local deletions. Replicas roll at different offsets, so a follower may keep one segment that starts
+ * below the leader's local log start.
+ */
 function localWork(model: TierModel, nowMs: number): string | null {
   const { leader, log, content } = model
   if (leader === undefined) return 'there is no leader'
@@ -39,10 +45,13 @@ function localWork(model: TierModel, nowMs: number): string | null {
   return null
 }
 
-/** All producers are idempotent. A broker may forget one only when its records are deleted. */
+/**
+ * Checks that no retained record is duplicated. All producers are idempotent, and a broker may forget a producer only
+ * after its records are deleted.
+ */
 export function checkNoDuplicates({ content, deletedBelow, log }: TierModel): void {
   const offsets = new Map<string, number>()
-  // A leader that was elected uncleanly lacks the producer state of the records that it never had.
+  // Duplicates are possible after an unclean election, because the new leader lacks some producer state.
   if (log.uncleanEpoch >= 0) return
   for (const { name, offset } of content.records(deletedBelow)) {
     assertInvariant(

@@ -15,11 +15,11 @@ export class TierChecks implements PartitionObserver, TierContext {
   readonly paths = Object.fromEntries(TIER_PATHS.map((path) => [path, 0])) as Record<TierPath, number>
   latestWallMs = 0
   private readonly models = new Map<PartitionModel, TierModel>()
-  /** The keys that any head has referred to. */
+  /** The object keys that any committed tier head has ever referred to. */
   private readonly committedKeys = new Set<string>()
   private readonly wallMs: () => number
 
-  /** `wallMs` returns the latest time by which records may expire. */
+  /** `wallMs` returns the latest current time that retention may legitimately use. */
   constructor(objects: ReadonlyMap<string, Uint8Array>, wallMs: () => number) {
     this.objects = objects
     this.wallMs = wallMs
@@ -34,7 +34,7 @@ export class TierChecks implements PartitionObserver, TierContext {
     return this.all.filter(({ isDeleted }) => !isDeleted)
   }
 
-  /** The objects of topics that no head refers to. */
+  /** The topic objects in the bucket that no tier head refers to. */
   get orphans(): readonly string[] {
     const { living } = this
     return [...this.objects.keys()].filter(
@@ -47,7 +47,7 @@ export class TierChecks implements PartitionObserver, TierContext {
   }
 
   decided(entry: Uint8Array, image: ClusterImage, partitions: Iterable<PartitionModel>): void {
-    // The same entry may switch tiering on again.
+    // Scan the records instead of the image, because the same entry may switch tiering off and on again.
     const switchedOff = decodeBatch(entry).flatMap(({ name, value }) =>
       name === 'config' && value.name === 'remote.storage.enable' && value.value !== 'true' ? [value.resourceName] : [],
     )
@@ -76,21 +76,24 @@ export class TierChecks implements PartitionObserver, TierContext {
     if (model?.isDeleted === false) model.replicaRan(watch)
   }
 
-  /** A node's write is about to take effect. */
+  /** Called just before a node's write to the bucket takes effect. */
   writing(key: string, node: number): void {
     if (!key.startsWith(TOPICS_PREFIX)) return
     assertInvariant(!this.writers.has(key), 'written-once', () => `n${node} writes ${key} again`)
     this.writers.set(key, node)
   }
 
-  /** A node's removal is about to take effect. */
+  /** Called just before a node's removal from the bucket takes effect. */
   removing(key: string, node: number): void {
     const owner = this.living.find(({ keys }) => keys.has(key))
     assertInvariant(owner === undefined, 'head-is-in-bucket', () => `n${node} removes ${key}, but ${owner?.text}`)
     if (this.writers.has(key) && !this.committedKeys.has(key)) this.count('abandoned object removed')
   }
 
-  /** Records may expire by a clock that is slightly ahead, and is set back later. */
+  /**
+   * Tracks the latest time that any clock has shown. Records may expire by a clock that runs ahead and is later
+   * corrected.
+   */
   readClocks(): void {
     this.latestWallMs = Math.max(this.latestWallMs, this.wallMs())
   }

@@ -18,7 +18,7 @@ export interface TierContext {
   count(path: TierPath): void
 }
 
-/** What the seeds must reach, or they test little. */
+/** The code paths that the seeds must cover for the scenario to be meaningful. */
 export const TIER_PATHS = [
   'segment uploaded',
   'manifest page written',
@@ -38,7 +38,10 @@ export const TIER_PATHS = [
 ] as const
 export type TierPath = (typeof TIER_PATHS)[number]
 
-/** The remote tier of one partition, and which of its records may be gone. It uses the product's formats, but none of its rules. */
+/**
+ * Models one partition's remote tier, and which records may be deleted. It shares the product's formats, but none of
+ * its logic.
+ */
 export class TierModel {
   readonly log: PartitionModel
   readonly content: LogContent
@@ -57,7 +60,7 @@ export class TierModel {
   private readonly facts: TierContext
   private readonly pages = new Map<string, readonly RemoteSegment[]>()
   private before: PartitionImage
-  /** The lowest retention limits that the topic ever had. */
+  /** The lowest retention limits that the topic has ever had. */
   private retentionMs = Infinity
   private retentionBytes = Infinity
   private wasDropped = false
@@ -84,7 +87,7 @@ export class TierModel {
     return value < 0 ? Infinity : value
   }
 
-  /** Switching tiering off deletes the remote records. Call it before `decided`. */
+  /** Records that tiering was switched off, which deletes the remote records. Call it before `decided`. */
   switchedOff(): void {
     const { manifest, version, startOffset, endOffset } = this.head
     if (manifest === null) return
@@ -104,7 +107,7 @@ export class TierModel {
     this.retentionBytes = Math.min(this.retentionBytes, this.limit('retention.bytes'))
     if ((head ?? NO_TIER_HEAD) !== this.head) this.moveHead(head ?? NO_TIER_HEAD)
     if (uncleanEpoch > this.before.leaderEpoch) {
-      // A log start that only the replicas knew can be lost with them.
+      // An unclean election can lose a log start that only the replicas knew.
       this.goneBelow = Math.min(this.goneBelow, this.head.startOffset)
       if ((mirrors.get(state.leader)?.list.end ?? 0) < this.head.endOffset)
         this.facts.count('leader elected without uploaded records')
@@ -121,7 +124,7 @@ export class TierModel {
     this.facts.count(isNew ? 'new replica copied only the local part' : 'uploaded segment deleted locally')
   }
 
-  /** Something starts at `start`, so the records below it must have been deleted by request or by retention. */
+  /** Checks that a request or retention justifies the deletion of the records below `start`. */
   deleted(start: number, invariant: string, what: string): void {
     if (start <= this.deletedBelow) return
     const { content, facts, log } = this
@@ -159,7 +162,10 @@ export class TierModel {
     this.readManifest(head.manifest)
   }
 
-  /** One entry can have both a commit and an election. */
+  /**
+   * Checks that the leader wrote the manifest. The previous leader also counts, because one entry can contain both a
+   * commit and an election.
+   */
   private checkWriter(manifest: string): void {
     const { state } = this.log
     this.object(manifest)

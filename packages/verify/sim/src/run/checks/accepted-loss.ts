@@ -3,10 +3,13 @@ import { OFFSETS_TOPIC } from '@millrace/base'
 import type { FaultBudget } from '@millrace/sim-world'
 import type { Plan } from '../plan/plan.ts'
 
-/** The acceptable data losses of a run: with unclean elections, and in page-cache mode, where no log is trusted after its process has died. */
+/**
+ * Tracks a run's legitimate data losses. They occur with unclean elections, and in page-cache mode, where no log is
+ * trusted after a crash.
+ */
 export class AcceptedLosses {
   readonly inPageCache: boolean
-  /** When a leader was elected that may lack records, by `topic-partition`. */
+  /** When each `topic-partition` last elected a leader that may lack records. */
   readonly byPartition = new Map<string, number>()
   private readonly nowUs: () => number
 
@@ -16,28 +19,28 @@ export class AcceptedLosses {
   }
 
   /**
-   * A partition continues under a leader that may lack records: an operator has elected it, or it was the last one before all processes died, and its disk was
-   * damaged meanwhile.
+   * In page-cache mode, accepts that a partition's new leader may lack records. Either an operator elected it, or it
+   * was the last leader before a total outage and its disk was damaged.
    */
   accept(partition: string): void {
     if (this.inPageCache) this.byPartition.set(partition, this.nowUs())
   }
 
-  /** After an unclean election that the topic allows, a replica may have served records until now that are lost. */
+  /** Accepts that records served up to now may be lost, after an unclean election that the topic allows. */
   allow(partition: string): void {
     this.byPartition.set(partition, this.nowUs())
   }
 
-  /** Whether the cluster may wait for an operator, although a replica has everything. */
+  /** Whether the cluster may legitimately wait for an operator, because it cannot know that a replica is complete. */
   trustsNone(replicas: readonly number[], budget: FaultBudget): boolean {
     return this.inPageCache && replicas.some((id) => budget.wipeCount(id) > 0 || budget.isCorrupt(id))
   }
 }
 
 /**
- * Adapts the history for the checkers after an operator has elected a leader that may lack records. What was acknowledged or read before that time may be
- * lost, and other records may have its offsets. Later operations are checked as usual, except those that refer to positions from before. `losses` are the
- * times of these elections by `topic-partition`.
+ * Relaxes a history for accepted data loss. `losses` has the time of each lossy election, by `topic-partition`. Records
+ * acknowledged or read before then may be lost, and their offsets reused. Later operations are checked as usual, unless
+ * they refer to earlier positions.
  */
 export function withoutAcceptedLoss(
   history: readonly Operation[],
@@ -64,20 +67,21 @@ export function withoutAcceptedLoss(
   })
 }
 
-/** Whether the operation shows what a coordinator knows of a group. */
+/** Whether the operation reflects a group coordinator's state. */
 function ofGroup({ kind }: Operation): boolean {
   return kind === 'commit' || kind === 'committed' || kind === 'expelled'
 }
 
-/** A group whose state was lost starts again with generation 1. So the owners of a generation are only compared with those after the loss. */
+/** Separates claims made before and after a loss of group state, because generations then restart at 1. */
 function ofItsTime(claim: Operation, offsetsLostUs: readonly number[]): Operation {
   const losses = offsetsLostUs.filter((atUs) => atUs < claim.endedUs).length
   return losses === 0 ? claim : { ...claim, group: `${claim.group} after ${losses} losses` }
 }
 
 /**
- * An acknowledged batch may be missing now, or be at another offset. A rejected batch must still be missing. Sequence numbers are not checked across the
- * loss, because a log that has lost all batches of a producer accepts any next number.
+ * Weakens a send from before a loss: if it was acknowledged, it may now be missing or at another offset. A rejected
+ * send must still be absent. Sequence numbers are not checked, because a log that lost a producer's batches accepts any
+ * number.
  */
 function toIndeterminate(send: Operation): Operation {
   const values = send.values.map(({ value }) => ({ value, offset: -1 }))

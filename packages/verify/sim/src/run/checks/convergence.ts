@@ -4,10 +4,13 @@ import type { ClusterImage, PartitionImage } from '@millrace/metadata'
 import { INTERNAL } from '../../workload/cluster-view.ts'
 import type { SimNode } from '../cluster/sim-node.ts'
 
-/** Longer than any operation takes. Operations that are older than this need not be searched. */
+/** Longer than any operation takes, which bounds how far back the history is searched. */
 const LONG_US = 120_000_000
 
-/** The active controller, if there is one. A former controller that was paused may still believe that it is active, so the one with the highest term is chosen. */
+/**
+ * Returns the active controller, or null. Picks the highest term, because a paused former controller may still consider
+ * itself active.
+ */
 export function activeController(nodes: readonly SimNode[]): Controller | null {
   let newest: Controller | null = null
   for (const { running } of nodes) {
@@ -18,8 +21,9 @@ export function activeController(nodes: readonly SimNode[]): Controller | null {
 }
 
 /**
- * Describes why the cluster has not recovered yet, or returns null if it has: every running node serves, has the newest metadata and is not fenced, and every
- * partition has a leader and all its running replicas in sync. A partition whose last in-sync replicas are on lost nodes may have no leader.
+ * Describes why the cluster has not recovered, or returns null if it has. Every running node must be serving, unfenced
+ * and up to date. Every partition needs a leader and all running replicas in sync, unless its last in-sync replicas are
+ * on lost nodes.
  */
 export function whyNotConverged(nodes: readonly SimNode[], lost: readonly number[]): string | null {
   const living = nodes.filter(({ id }) => !lost.includes(id))
@@ -54,12 +58,15 @@ function findPartitionProblem(image: ClusterImage, lost: readonly number[]): str
   return null
 }
 
-/** Whether the last complete replicas are on lost nodes. Any other leader would lack acknowledged records. */
+/** Whether a partition must stay leaderless, because all its complete replicas are on lost nodes. */
 function waitsForLost({ leader, isr, elr }: PartitionImage, lost: readonly number[]): boolean {
   return leader < 0 && lost.length > 0 && [...isr, ...elr].every((id) => lost.includes(id))
 }
 
-/** Every controller votes with its present disk, and the log has its address, unless it is the only one. */
+/**
+ * Checks that every controller is a voter with its current directory ID, and (unless it is alone) that the log has its
+ * address.
+ */
 function findVoterProblem(living: readonly SimNode[], { status, controllers }: Controller): string | null {
   for (const { id, machine, running } of living) {
     if (!machine.config.controller) continue
@@ -75,7 +82,7 @@ function findVoterProblem(living: readonly SimNode[], { status, controllers }: C
 
 /** What clients must have achieved. */
 export interface ProgressGoal {
-  /** The topics in which they work. The default is all that are not internal. */
+  /** Selects the topics that the clients use. Default: all non-internal topics. */
   readonly isTheirs?: (topic: string) => boolean
   /** Topics that must exist. */
   readonly topics: readonly { readonly name: string; readonly replicas: number }[]
@@ -83,7 +90,7 @@ export interface ProgressGoal {
   readonly sinceUs: number
 }
 
-/** Describes which partition has not acknowledged a produce with acks=all since then, or returns null if all have. */
+/** Describes a partition without a successful acks=all write since the goal's start time, or returns null. */
 export function whyNoProgress(
   nodes: readonly SimNode[],
   lost: readonly number[],
@@ -91,7 +98,7 @@ export function whyNoProgress(
 ): string | null {
   const image = activeController(nodes)?.image ?? null
   if (image === null) return 'no controller is active'
-  // A node that was lost before it registered is unknown to the controller, so a topic may need more brokers than there are.
+  // Skip topics that need more brokers than are registered. A node may have been lost before it registered.
   const possible = topics.filter(({ replicas }) => lost.length === 0 || replicas <= image.brokers.size)
   const absent = possible.find(({ name }) => image.topicByName(name) === null)
   if (absent !== undefined) return `${absent.name} does not exist`

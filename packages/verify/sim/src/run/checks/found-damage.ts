@@ -7,9 +7,10 @@ interface Origin {
 }
 
 /**
- * Adapts the history for the checkers if disks were damaged. A batch with a wrong CRC is damage that the client has noticed, and not a value. A disk may
- * also have written a batch into the log of another partition, which no client can notice. The rest of that response is treated as unread, and the next
- * poll of the client starts at a new position. A coordinator may have read such a batch, too, so the responses to groups are not checked.
+ * Removes the effects of disk damage from a history: batches with a bad CRC, and batches misdirected into another
+ * partition's log. The rest of such a response counts as unread, and the client's next poll as a seek.
+ *
+ * Group responses are not checked, because a coordinator may have read a damaged batch too.
  */
 export function withoutDamage(history: readonly Operation[], damageWasDone: boolean): readonly Operation[] {
   if (!damageWasDone) return history
@@ -40,7 +41,10 @@ function findOrigins(history: readonly Operation[]): ReadonlyMap<string, Origin>
   return origins
 }
 
-/** Whether the offset is unknown because the producer got no response. */
+/**
+ * Whether a misdirected write explains this value: it was sent to another partition, at the same offset or an unknown
+ * offset.
+ */
 function isMisplaced(origin: Origin, log: string, offset: number): boolean {
   return origin.log !== log && (origin.offset === offset || origin.offset === -1)
 }

@@ -6,8 +6,8 @@ import { COMPACTED_TOPIC } from '../../workload/compacted/compacted-topic.ts'
 import { EXPIRING_TOPIC } from '../scenarios/lasting-programs.ts'
 
 /**
- * Records the current log end offsets of these nodes. The returned function reports which node has not yet deleted, compacted or put into a snapshot what it had
- * then, or returns null.
+ * Records the nodes' current log ends. The returned function describes a node whose retention, compaction or snapshots
+ * have not yet reached them, or returns null.
  */
 export function watchHousekeeping(nodes: readonly SimNode[]): () => string | null {
   const tasks = nodes.flatMap((node) => [...logTasks(node), ...snapshotTasks(node)])

@@ -3,11 +3,14 @@ import type { ClusterImage } from '@millrace/metadata'
 import { hostOf } from '../plan/action.ts'
 import type { Machine, SimNode } from '../cluster/sim-node.ts'
 
-/** Kafka's file with the topic id in the directory of a partition. */
+/** The file in a partition's directory that holds the topic ID, as in Kafka. */
 const METADATA = 'partition.metadata'
 const METADATA_BYTES = 200
 
-/** Describes which node has the directory of a partition that is not its own any more, or returns null. What a node has moved aside is ignored. */
+/**
+ * Describes a directory that a node has kept for a partition it no longer hosts, or returns null. Directories that the
+ * node has moved aside are ignored.
+ */
 export function leftoverDirectory(nodes: readonly SimNode[], image: ClusterImage): string | null {
   for (const { id, machine } of nodes)
     for (const directory of machine.config.logDirs)
@@ -15,7 +18,8 @@ export function leftoverDirectory(nodes: readonly SimNode[], image: ClusterImage
         const [, partition] = /-(\d+)(?:\+[0-9a-f]+)?$/.exec(name) ?? []
         const isDeleted = name.endsWith('-delete')
         if (partition === undefined && !isDeleted) continue
-        // A crash during a creation can leave an empty directory, and a node cannot prove that it has made it.
+        // Tolerate an empty directory left by a crash during creation. The node cannot prove that it owns the
+        // directory.
         if (!isDeleted && machine.storage.isEmpty(`${directory}/${name}`)) continue
         const topicId = readTopicId(machine, `${directory}/${name}`)
         const owner = topicId === null || isDeleted ? null : image.partition(topicId, Number(partition))

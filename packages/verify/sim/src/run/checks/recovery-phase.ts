@@ -5,12 +5,14 @@ import { type RunDriver, POLL_INTERVAL_US } from '../run-driver.ts'
 import type { Plan } from '../plan/plan.ts'
 import type { Recovery } from '../faults/damage-recovery.ts'
 
-/** After the last fault every producer commits a transaction within this time, and in the end every transaction ends. */
+/**
+ * The deadline after the last fault for every producer to commit a transaction, and later for all transactions to end.
+ */
 export const TRANSACTIONS_END_US = 30_000_000
 
 interface RecoveryPhaseDeps {
   readonly plan: Plan
-  /** Whether the clients are those of the plan, and not a user's. */
+  /** Whether the plan's clients run, as opposed to a user's workload. */
   readonly ownClients: boolean
   readonly cluster: Cluster
   readonly workload: Workload
@@ -19,7 +21,7 @@ interface RecoveryPhaseDeps {
   readonly nowUs: () => number
 }
 
-/** What has to happen after the last fault: the cluster recovers, and all clients make progress. */
+/** Checks that the cluster recovers and all clients make progress after the last fault. */
 export class RecoveryPhase {
   private readonly deps: RecoveryPhaseDeps
 
@@ -38,7 +40,7 @@ export class RecoveryPhase {
     const sinceUs = nowUs()
     await driver.waitUntil('liveness', () => whyNoProgress(nodes, lost, { topics, history, sinceUs }))
     if (recurring !== null) await driver.waitUntil('liveness', () => this.unvisited(recurring, lost, sinceUs))
-    // The committed offsets of a group may be on lost nodes only.
+    // Skip the group checks while nodes are lost, because they may hold the only copy of the committed offsets.
     if (lost.length > 0) return
     await driver.waitUntil('group-liveness', () => workload.lagging(sinceUs))
     const { ledger } = workload
@@ -46,7 +48,7 @@ export class RecoveryPhase {
       await driver.waitUntil('transaction-liveness', () => ledger.lagging(sinceUs), TRANSACTIONS_END_US)
   }
 
-  /** Describes which partition of a topic that was created again cannot be written, or returns null if all can. */
+  /** Describes a partition of a recreated topic that is not writable, or returns null. */
   private unvisited(
     { names, history }: NonNullable<Workload['recurring']>,
     lost: readonly number[],
@@ -59,7 +61,7 @@ export class RecoveryPhase {
     return whyNoProgress(cluster.nodes, lost, { isTheirs, topics, history, sinceUs })
   }
 
-  /** Replaces disks with damage that no node has found yet, before everything is read and compared. */
+  /** Replaces disks that have undetected damage, before the final read. */
   async replaceDisks(): Promise<void> {
     const { cluster, recovery, driver, nowUs } = this.deps
     for (const node of cluster.nodes.filter(({ machine }) => !machine.storage.intact)) {

@@ -3,7 +3,7 @@ import type { Workload } from '../../workload/types.ts'
 import { withoutAcceptedLoss } from './accepted-loss.ts'
 import { withoutDamage } from './found-damage.ts'
 
-/** What has happened in a run that clients cannot know. */
+/** Facts about a run that its clients cannot observe. */
 export interface GroundTruth {
   /** The times of accepted losses, by `topic-partition`. */
   readonly losses: ReadonlyMap<string, number>
@@ -18,7 +18,7 @@ export function checkResponses(
 ): void {
   const [first] = checkHistory(withoutDamage(withoutAcceptedLoss(history, losses), isDamaged))
   if (first !== undefined) throw first
-  // Losses and damage that no client can notice also change what a transaction has written.
+  // Skip the remaining checks after data loss or damage, which can silently change what a transaction wrote.
   if (losses.size > 0 || isDamaged) return
   if (ledger !== null) checkTransactions(ledger)
   if (recurring === null) return

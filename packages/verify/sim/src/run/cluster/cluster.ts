@@ -47,7 +47,7 @@ export class Cluster {
     return this.takeDown(id, forUs, 'killed')
   }
 
-  /** Cuts the power of a machine. A machine on which no process runs loses its unsynced data, too. */
+  /** Cuts a machine's power. Unsynced data is lost even if no process is running. */
   powerCut(id: number, forUs: number): boolean {
     const down = this.takeDown(id, forUs, 'power-cut')
     if (!down) {
@@ -112,7 +112,7 @@ export class Cluster {
     this.downUntilUs.clear()
     for (const node of this.nodes) {
       this.wake(node)
-      // A broker whose clock is an hour behind correctly rejects records with current timestamps.
+      // Correct the clock, because a broker that is an hour behind rejects records with current timestamps.
       node.machine.clock.setRight()
       this.asleepUntilUs.delete(node.id)
       if (!lost.includes(node.id)) {

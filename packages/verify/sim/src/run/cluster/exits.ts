@@ -10,14 +10,14 @@ export function describeExit(end: NodeExit): string {
 }
 
 /**
- * Returns a violation if the process must not have exited like this: because of a broken invariant, or because of a disk error although no fault was
- * injected. `touched` indicates whether a fault was injected into the node's disk.
+ * Returns a violation if the process exited on a broken invariant, or on a disk error without an injected fault.
+ * `touched` says whether its disk had an injected fault.
  */
 export function forbiddenExit(end: NodeExit, touched: boolean): Violation | null {
   if (end.how !== 'fatal' && end.how !== 'refused') return null
   if (end.how === 'fatal' && end.code === 'broken-invariant')
     return new Violation('node-invariant', errorStack(end.cause))
-  // On a full disk the data is still right, and a node that has stopped cannot free space.
+  // A full disk must never stop a node: its data is intact, and a stopped node cannot free space.
   if (end.how === 'fatal' && end.cause instanceof IoError && end.cause.code === 'ENOSPC')
     return new Violation('ended-by-full-disk', errorStack(end.cause))
   if (touched && (end.how === 'fatal' || isDiskError(end.cause))) return null

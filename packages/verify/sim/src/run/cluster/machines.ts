@@ -17,7 +17,7 @@ export interface NewMachine {
   readonly schedule: Schedule
   readonly random: Random
   readonly faultBudget: FaultBudget
-  /** Called at each start of a process. */
+  /** Returns the node's configuration. Called at each process start. */
   readonly config: () => NodeConfig
 }
 

@@ -13,7 +13,7 @@ import { type NodeExit, type NodeWatcher, SimNode } from './sim-node.ts'
 
 const S = 1_000_000
 
-/** The nodes of a plan once more, with empty disks and a network of their own. */
+/** A second cluster with the plan's nodes, empty disks and a separate network. */
 export class NewSite implements NodeWatcher {
   readonly env: SimEnv & { readonly network: Network }
   private readonly deps: ScenarioDeps

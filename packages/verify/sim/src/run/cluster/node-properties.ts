@@ -1,18 +1,18 @@
 import { hostOf } from '../plan/action.ts'
 import { type NodePlan, type Plan, defaultReplication } from '../plan/plan.ts'
 
-/** What operators have changed in the files of all nodes since the start. */
+/** The changes that operators have made to the nodes' config files during the run. */
 export interface FileChanges {
   /** Whether the files name the controllers that were added later. */
   readonly areComplete: boolean
   controllerPort(id: number): number
-  /** The value of `log.dirs`; null if it is that of the plan. */
+  /** Returns a node's changed `log.dirs`, or null if it still has the plan's value. */
   logDirs(id: number): string | null
 }
 
 const UNCHANGED: FileChanges = { areComplete: false, controllerPort: () => 9093, logDirs: () => null }
 
-/** The settings of a node, as in its server.properties. With another host it is a copy of that file on another machine. */
+/** Returns a node's server.properties. Passing a different host gives the copy that a duplicate node uses. */
 export function formatProperties(
   plan: Plan,
   id: number,

@@ -6,7 +6,7 @@ import type { Plan } from '../plan/plan.ts'
 
 const FIRST_PORT = 9093
 
-/** The configuration files of all nodes, which operators change. A running node has read its file before. */
+/** The nodes' config files, which operators edit. A change takes effect at a node's next start. */
 export class ServerFiles implements FileChanges {
   areComplete = false
   private readonly plan: Plan
@@ -18,12 +18,12 @@ export class ServerFiles implements FileChanges {
     this.plan = plan
   }
 
-  /** What the node reads if it starts now. */
+  /** Returns the config that the node would read if it started now. */
   configOf(id: number): NodeConfig {
     return getOrInsert(this.configs, id, () => this.read(id, hostOf(id)))
   }
 
-  /** What another machine reads if it has a copy of the file. */
+  /** Returns the config of a duplicate node that runs on `host` with a copy of the file. */
   copyOf(id: number, host: string): NodeConfig {
     return this.read(id, host)
   }
@@ -36,19 +36,19 @@ export class ServerFiles implements FileChanges {
     return this.directories.get(id) ?? null
   }
 
-  /** The nodes that the file of a node names as controllers. */
+  /** Returns the controllers that a node's config file lists. */
   namedBy(id: number): readonly number[] {
     return this.configOf(id).voters.map((voter) => voter.id)
   }
 
-  /** Gives a controller another address. Files that name it are changed, and name all controllers from now on. */
+  /** Gives a controller a new address. The files that list it are rewritten, and list all controllers from then on. */
   move(id: number): void {
     if (this.plan.initialVoters?.includes(id) === true) this.areComplete = true
     this.ports.set(id, this.controllerPort(id) + 10)
     this.configs.clear()
   }
 
-  /** Prepends a directory to `log.dirs`. Returns false if there is one already. */
+  /** Prepends a directory to `log.dirs`. Returns false if the node already has an added directory. */
   addDirectory(id: number): boolean {
     if (this.directories.has(id)) return false
     this.directories.set(id, ['/first', ...this.configOf(id).logDirs].join())

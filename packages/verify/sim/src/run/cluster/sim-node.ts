@@ -11,7 +11,7 @@ import {
   simWorld,
 } from '@millrace/sim-world'
 
-/** The user as whom nodes read the source of their copies. */
+/** The principal with which nodes read the source of a mirror topic. */
 export const READER = { type: 'User', name: 'migration' }
 
 /** A machine. It outlives the processes on it. */
@@ -38,9 +38,9 @@ export type NodeExit =
   /** The node could not start. */
   | { readonly how: 'refused'; readonly cause: unknown }
 
-/** Is called when something happens to a node. */
+/** Callbacks for the lifecycle events of a node. */
 export interface NodeWatcher {
-  /** A process starts. It gets the returned world. */
+  /** Called when a process starts. The process uses the returned world. */
   spawned(node: SimNode, incarnation: Incarnation, world: World): World
   started(node: SimNode, running: Node): void
   ready(node: SimNode): void
@@ -52,7 +52,7 @@ export interface NodeWatcher {
 export class SimNode {
   readonly machine: Machine
   incarnation: Incarnation | null = null
-  /** Null until `startNode` has returned. */
+  /** The running node, or null until `startNode` has returned. */
   running: Node | null = null
   isReady = false
   stopping = false
@@ -94,7 +94,7 @@ export class SimNode {
       fatal: (code, cause) => this.died(incarnation, { how: 'fatal', code, cause }),
     })
     let node: Node | null = null
-    // A simulated cluster that copies topics copies its own, as a user to whom quotas apply.
+    // A simulated cluster mirrors its own topics, reading them as a user to whom quotas apply.
     const openSource = async (): Promise<Client> =>
       (await (node as Node).openCluster()).clientAs({ principal: READER, host })
     const isCopying = config.properties.has('migration.source.config')
@@ -125,7 +125,7 @@ export class SimNode {
     if (!incarnation.over) this.end(end)
   }
 
-  /** Kills the process. A power cut also loses the memory of the machine. */
+  /** Kills the process. A power cut also loses the page cache. */
   end(end: NodeExit): void {
     const { incarnation } = this
     if (incarnation === null) return

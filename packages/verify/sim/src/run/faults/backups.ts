@@ -11,11 +11,11 @@ export interface BackupsDeps {
   readonly faultBudget: FaultBudget
   /** The committed metadata. */
   readonly image: () => ClusterImage
-  /** Called after the disk of a node was replaced by a backup. The node has forgotten what it promised since then. */
+  /** Called after a node's disk is restored. The node has then forgotten all promises made since the backup. */
   readonly restored: (node: number) => void
 }
 
-/** Makes the backups that a plan needs, and restores them if the cluster can notice that the data is old. */
+/** Takes the backups that a plan needs. Restores a backup only if the cluster is able to detect that it is stale. */
 export class Backups {
   private readonly deps: BackupsDeps
   private readonly copies = new Map<Restore, DiskCopy>()
@@ -24,7 +24,7 @@ export class Backups {
     this.deps = deps
   }
 
-  /** Call it when the run starts. */
+  /** Schedules the backup for a restore action. Call it when the run starts. */
   plan(action: Restore, incarnation: Incarnation): void {
     const { schedule, cluster } = this.deps
     schedule.post(Math.max(0, action.atUs - action.ageUs), incarnation, () => {
@@ -48,14 +48,17 @@ export class Backups {
     return true
   }
 
-  /** Whether the broker that keeps its disk has all records of the restored one. */
+  /** Whether the `intact` broker has all records of the broker being restored. */
   private leavesIntactCopy({ node, intact }: Restore): boolean {
     const { faultBudget, image } = this.deps
     if (intact === undefined || faultBudget.damagedNodes.includes(intact)) return false
     return [...image().partitionsOf(node)].every(({ isr }) => isr.includes(intact))
   }
 
-  /** Whether the broker has acknowledged nothing since it wrote its last directory stamp. The controller would not notice that newer records are missing. */
+  /**
+   * Whether the backup's directory generations are older than those the controller knows. Otherwise the controller
+   * could not detect that records are missing.
+   */
   private isKnownOlder(node: number, copy: DiskCopy): boolean {
     const { machine } = this.deps.cluster.node(node)
     if (!machine.config.broker) return true
@@ -67,8 +70,8 @@ export class Backups {
   }
 
   /**
-   * Whether all other voters have the same log and the same term. Then nothing depends on what this voter acknowledged or voted for. Otherwise the
-   * restored voter could help to elect a leader that lacks committed entries, which nobody could notice.
+   * Whether all other voters have the same log and term, so that this voter's past votes and acknowledgements no longer
+   * matter. Otherwise restoring it could undetectably elect a leader that lacks committed entries.
    */
   private othersDecideAlone(node: number): boolean {
     const voters = this.deps.cluster.nodes.filter(({ machine }) => machine.config.controller)
@@ -87,7 +90,7 @@ function describeState(
   return `${raft.hardState?.term} ${raft.lastIndex} ${raft.entry(raft.lastIndex)?.term}`
 }
 
-/** The file that `DirectoryGenerations` in the broker writes. */
+/** Reads a backup's directory generation from the file that the broker's `DirectoryGenerations` writes. */
 function readGeneration(copy: DiskCopy, directory: string): number | null {
   const into = new Uint8Array(64)
   const bytes = copy.peek(`${directory}/directory-stamp`, 0, into)

@@ -22,7 +22,7 @@ export class Recovery {
     return back
   }
 
-  /** Whether this node was damaged and does not have everything yet. */
+  /** Whether this node was damaged and has not recovered all its data yet. */
   missing(id: number): boolean {
     this.poll()
     return this.faultBudget.damagedNodes.includes(id)
@@ -42,7 +42,10 @@ function inSync({ id }: SimNode, image: ClusterImage): boolean {
   return true
 }
 
-/** Whether the node runs on a restored disk that still lacks entries which the node has acknowledged. */
+/**
+ * Whether the node's controller has caught up with the active controller. After a restore, it may lack entries that it
+ * once acknowledged.
+ */
 function follows({ running }: SimNode, { image }: Controller): boolean {
   return (running?.controller?.image.index ?? image.index) >= image.index
 }

@@ -7,7 +7,10 @@ import type { Plan } from '../plan/plan.ts'
 
 const S = 1_000_000
 
-/** Random damage seldom hits a file that a node reads soon. These do. The segments of each kind are those of one topic. */
+/**
+ * The files that each kind of targeted damage hits, because random damage rarely hits a file that is read soon. Each
+ * kind of segment damage targets one topic.
+ */
 const TARGETS: Record<TargetedDamage, { readonly files: RegExp; readonly how: Parameters<SimStorage['corrupt']>[1] }> =
   {
     'unreadable-segments': { files: /\/topic-1-\d+\/\d+\.log$/, how: 'unreadable' },
@@ -29,16 +32,19 @@ export function damageTargets(storage: SimStorage, damage: TargetedDamage): stri
   return paths.length === 0 ? null : `${how}: ${paths.join(', ')}`
 }
 
-/** Turns a plan into a short one in which the disk of one node is full, then has bad sectors, and then comes out of a crash full and with damaged files. */
+/**
+ * Makes a short plan in which one node's disk fills up, then gets bad sectors, and finally is both full and damaged
+ * after a crash.
+ */
 export function withDamagedFiles(plan: Plan): Plan {
   const draw = new Draw(new SeededRandom(`damaged-files/${plan.seed}`))
   const { id: node } = draw.pick(plan.nodes)
   const crashUs = draw.between(9 * S, 10 * S)
   const atStart = ['shortened-segments', 'torn-segments', 'garbled-checkpoint', 'garbled-snapshots'] as const
   const acts: Action[] = [
-    // Repeatedly, because the node frees its reserve, and a full disk may have room for small writes.
+    // Fill the disk repeatedly, because the node frees its reserve, and small writes may still fit.
     ...[2, 2.5, 3, 3.5, 4].map((at): Action => ({ kind: 'disk-full', atUs: at * S, forUs: S / 2 - 1, node })),
-    // After a restart the first records are no longer in memory.
+    // Restart the node first, so that it must read the early records from disk.
     { kind: 'stop', atUs: 5 * S, forUs: S / 5, node },
     { kind: 'damage', atUs: 7 * S, forUs: 0, node, damage: 'unreadable-segments' },
     ...[...atStart, 'lost-vote' as const]

@@ -5,12 +5,19 @@ import type { Plan } from '../plan/plan.ts'
 import { LOG_MESSAGES } from '../checks/rare-paths.ts'
 
 const KILL_PERCENT = 30
-/** A heartbeat unfences a broker, and only the next controller can complete the elections that follow. So these kills are certain. */
+/**
+ * Divided decisions caused by a heartbeat always trigger a kill. They unfence a broker, and the next controller must
+ * complete the resulting elections.
+ */
 const UNFENCING = 'heartbeat'
-/** Each kill causes more divided decisions, so their number is limited for unfencings, and for all other decisions. */
+/**
+ * The limit on kills, counted separately for unfencings and other decisions. Each kill causes more divided decisions.
+ */
 const MAX_KILLS = 5
 
-/** The controller divides every decision about more than a few partitions, and is killed between the parts of some. */
+/**
+ * Makes the controller split all but the smallest decisions into several entries, and sometimes kills it between them.
+ */
 export function withDividedDecisions(plan: Plan): Plan {
   const draw = new Draw(new SeededRandom(`divided-decisions/${plan.seed}`))
   const limits = { undividedPartitions: 0, decisionPartitions: draw.between(1, 3), uncommittedParts: 1 }
@@ -28,7 +35,7 @@ export class MidDecisionKiller {
     this.isOn = killsBetweenParts === true
   }
 
-  /** The kill that follows this line of a node's log, with `atUs` counted from now; null for none. */
+  /** Returns the kill that this log line triggers, with `atUs` relative to now, or null. */
   after(node: number, line: string): Action | null {
     if (!this.isOn || LOG_MESSAGES['decision divided']?.test(line) !== true) return null
     const { draw } = this

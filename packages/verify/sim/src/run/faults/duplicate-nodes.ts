@@ -26,8 +26,8 @@ export interface DuplicateNodesDeps extends SimNodeDeps {
 }
 
 /**
- * Runs a second node with the id of another one. That one keeps its vote and its registration as long as it runs: only then can the second one know that
- * the id is in use. So the second one stops when anything happens to the first.
+ * Runs a duplicate node with the ID of a running node, which must keep its vote and registration. The duplicate can
+ * detect the conflict only while the original responds, so it is stopped before any fault.
  */
 export class DuplicateNodes implements NodeWatcher {
   private readonly deps: DuplicateNodesDeps
@@ -73,7 +73,7 @@ export class DuplicateNodes implements NodeWatcher {
     duplicate?.end({ how: 'killed' })
   }
 
-  /** The process of a node has exited. */
+  /** Stops the duplicate if the process of the original node has exited. */
   firstEnded(node: number): void {
     if (this.duplicate?.id === node) this.end()
   }
@@ -119,7 +119,7 @@ export class DuplicateNodes implements NodeWatcher {
     )
   }
 
-  // Called by the second node.
+  // `NodeWatcher` callbacks of the duplicate node.
 
   spawned({ id, machine }: SimNode, incarnation: Incarnation, world: World): World {
     this.deps.trace(machine.host, `${incarnation.name} starts`)
@@ -134,14 +134,14 @@ export class DuplicateNodes implements NodeWatcher {
   }
 
   started(): void {
-    // `check` looks at it regularly.
+    // Nothing to do: `check` polls the duplicate node.
   }
 
   ready({ machine }: SimNode): void {
     this.deps.trace(machine.host, 'serves')
   }
 
-  /** It may refuse to start or stop itself, because of its id. */
+  /** The duplicate may legitimately refuse to start, or stop itself, because its ID is in use. */
   ended({ machine }: SimNode, _incarnation: Incarnation, end: NodeExit): void {
     this.deps.trace(machine.host, describeExit(end))
     const violation = forbiddenExit(end, true)

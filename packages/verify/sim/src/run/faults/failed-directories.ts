@@ -12,8 +12,8 @@ export interface FailedDirectoriesDeps {
 }
 
 /**
- * Lets the disk of one of several log directories fail, and repairs it later. A node uses a failed directory again only after a restart, so the node is
- * restarted then.
+ * Fails one of a node's log directories, and repairs it later. The repair restarts the node, which reuses a failed
+ * directory only after a restart.
  */
 export class FailedDirectories {
   private readonly deps: FailedDirectoriesDeps
@@ -26,11 +26,11 @@ export class FailedDirectories {
     this.deps = deps
   }
 
-  /** Returns false if the node has only one directory, or if one has already failed. */
+  /** Fails a log directory. Returns false if the node has only one, or already has a failed directory. */
   break({ node, forUs, comesBack }: Action & { kind: 'dead-directory' }, nemesis: Incarnation): boolean {
     const { cluster, schedule } = this.deps
     const { config, storage } = cluster.node(node).machine
-    // `/data` also has the metadata log. If it fails the whole node stops, which other faults cover.
+    // Spare `/data`, which also holds the metadata log. Its failure stops the whole node, and other faults cover that.
     const path = config.logDirs.at(-1) as string
     if (path === '/data' || this.broken.has(node)) return false
     this.broken.set(node, path)
@@ -44,8 +44,8 @@ export class FailedDirectories {
   }
 
   /**
-   * Restarts nodes that have an offline directory. One temporary error of the disk is enough for that. If the directory is offline again, its files are
-   * damaged, and the disk is replaced.
+   * Restarts nodes with an offline directory, which a single transient error can cause. If the directory goes offline
+   * again, its files are damaged, so the disk is replaced.
    */
   restartIncomplete(): void {
     const { cluster, faultBudget } = this.deps

@@ -35,7 +35,10 @@ const ENDINGS = [
 ]
 const MAX_NAME_LENGTH = 249
 
-/** Gives the topics of a plan names that a node may mistake for something else. Half of these plans have case-insensitive disks. */
+/**
+ * Gives a plan's topics names that a node could confuse with its own files. Half of these plans have case-insensitive
+ * disks.
+ */
 export function withDrawnNames(plan: Plan): Plan {
   const draw = new Draw(new SeededRandom(`names/${plan.seed}`))
   const names: string[] = []
@@ -52,10 +55,10 @@ export function hasCaseTwins({ ignoresCase, clients: { topics } }: Plan): boolea
   return ignoresCase === true && new Set(topics.map(({ name }) => name.toLowerCase())).size < topics.length
 }
 
-/** A name that a node may mistake for something else, or for `before`. */
+/** Draws a name that a node could confuse with its own files, or with the name `before`. */
 export function drawName(draw: Draw, before = 'journal'): string {
   const names = {
-    // Its files have numbers, as the directories of partitions have.
+    // Journal files are numbered, and so look like the partition directories of a topic named `journal`.
     journal: 'journal',
     own: draw.pick(OWN_NAMES),
     ending: (before + draw.pick(ENDINGS)).slice(-MAX_NAME_LENGTH),

@@ -17,7 +17,7 @@ const FILES = [
   'to-delete/notes.txt',
 ]
 
-/** Adds foreign files to a plan. */
+/** Makes other programs put files into the plan's log directories. */
 export function withForeignFiles(plan: Plan): Plan {
   const draw = new Draw(new SeededRandom(`foreign/${plan.seed}`))
   const foreign = Array.from({ length: draw.between(2, 10) }, (): ForeignFile => {
@@ -28,7 +28,7 @@ export function withForeignFiles(plan: Plan): Plan {
   return { ...plan, foreign }
 }
 
-/** Does nothing if the log directory has no partition at this time. */
+/** Adds a foreign file to a log directory, unless the directory has no partitions at that time. */
 export function addForeignFile(
   { atUs, name, isCopy }: ForeignFile,
   { config, storage, host }: Machine,
@@ -43,7 +43,7 @@ export function addForeignFile(
     trace.add('operator', `creates ${path} on ${host}${isCopy ? `, a copy of ${partition}` : ''}`)
 }
 
-/** A node may move what it has not written, but not change or delete it. */
+/** Checks that no node has changed or deleted another program's file. Moving it is allowed. */
 export function checkForeignFiles(nodes: readonly SimNode[]): void {
   for (const { machine } of nodes) {
     const [harm] = machine.storage.foreignChanges

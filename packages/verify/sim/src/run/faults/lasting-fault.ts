@@ -9,7 +9,7 @@ import { ORDERS } from '../scenarios/lasting-plan.ts'
 const S = 1_000_000
 const FOR_EVER_US = 86_400 * S
 
-/** The kinds after which a node may stop itself. */
+/** The fault kinds after which a node may legitimately stop itself. */
 const OF_FAILED_CALLS: readonly LastingKind[] = ['syncs-fail', 'disk-full']
 
 export interface FaultDeps {
@@ -40,7 +40,7 @@ export class LastingFault {
     this.healthy = isOneLink || sparesController ? others.filter((node) => !this.beyond.includes(node)) : others
   }
 
-  /** Whether the fault is a reason for this node to stop itself. */
+  /** Whether the fault allows this node to stop itself. */
   mayEnd(node: SimNode): boolean {
     return node === this.victim && OF_FAILED_CALLS.includes(this.deps.plan.kind)
   }
@@ -74,7 +74,7 @@ export class LastingFault {
     faults[plan.kind]()
   }
 
-  /** A damaged file stays as it is: the node must replace it. */
+  /** Ends the fault. A damaged file is not repaired, because the node must replace it itself. */
   repair(): void {
     const { plan, cluster } = this.deps
     const { id, machine } = this.victim

@@ -58,7 +58,7 @@ export class Nemesis {
     }
   }
 
-  /** Call it with each line of a node's log. Some faults follow what a node does. */
+  /** Receives each line of a node's log, because some faults are triggered by what a node does. */
   line(node: number, text: string): void {
     const action = this.isFrozen ? null : (this.kills.after(node, text) ?? this.finalizationKills.after(node, text))
     if (action !== null) this.deps.schedule.post(action.atUs, this.incarnation, () => this.perform(action))
@@ -75,12 +75,12 @@ export class Nemesis {
     this.deps.operations.end()
   }
 
-  /** Call it regularly after the faults have ended. It repairs failed directories. */
+  /** Repairs failed directories. Call it regularly after the faults have ended. */
   operate(): void {
     this.directories.restartIncomplete()
   }
 
-  /** Whether an injected fault of this node's disk can have terminated its process like this. */
+  /** Whether an injected disk fault can explain this exit. */
   mayHaveFailed(id: number, end: NodeExit): boolean {
     const { disk } = this.deps.plan
     const errorsPer100k = disk.readErrorPer100k + disk.writeErrorPer100k + disk.syncErrorPer100k + disk.fullPer100k
@@ -205,13 +205,16 @@ export class Nemesis {
   }
 }
 
-/** A slow call takes up to 2,000 times the mean. From this mean on, that is longer than a start or a stop waits for its disk. */
+/**
+ * At this mean latency, a slow call (up to 2,000 times the mean) can outlast a node's disk timeout during startup or
+ * shutdown.
+ */
 const HANGING_MEAN_US = 4_000
 
 /** Faults after which a node may take its disk out of service. */
 const OF_THE_DISK: readonly ActionKind[] = ['wipe', 'damage', 'io-error', 'disk-full', 'dead-directory']
 
-/** Calls all functions. Returns true if one of them had an effect. */
+/** Calls `act` for every node, without short-circuiting. Returns true if any call had an effect. */
 function some(nodes: readonly number[], act: (id: number) => boolean): boolean {
   return nodes.map(act).includes(true)
 }

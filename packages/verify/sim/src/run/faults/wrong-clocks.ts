@@ -12,18 +12,21 @@ export function hasGoodClocks({ acts }: { readonly acts: readonly Action[] }): b
 
 type ClockJump = Action & { readonly kind: 'clock-jump' }
 
-/** An error of days or years. */
+/** Draws a clock error of days or years. */
 export function drawLargeError(draw: Draw): number {
   return draw.pick([-1, 1]) * draw.pick([1, 8, 30, 400, 4_000]) * DAY_MS
 }
 
-/** Corrects a wrong clock soon, at once or slowly. A broker whose clock is behind rejects new records until then. */
+/**
+ * Draws the correction of a wrong clock, either sudden or gradual. It comes early, because a broker whose clock is
+ * behind rejects new records.
+ */
 export function drawCorrection(draw: Draw, { node, byMs, atUs }: Omit<ClockJump, 'kind'>): ClockJump {
   const correction = { kind: 'clock-jump', node, byMs: -byMs, atUs: atUs + draw.between(S / 10, 8 * S) } as const
   return draw.chance(60) ? correction : { ...correction, forUs: draw.between(S, 5 * S) }
 }
 
-/** In some runs machines start with clocks that are wrong by days or years, each in its own way, like those without a battery. */
+/** In some runs, starts machines with clocks that are off by days or years, as if they had no clock battery. */
 export function drawWrongClocks(draw: Draw, nodes: readonly number[]): readonly ClockJump[] {
   if (!draw.chance(PERCENT)) return []
   return draw.subset(nodes, 60).map((node) => drawCorrection(draw, { node, byMs: drawLargeError(draw), atUs: 0 }))

@@ -23,7 +23,7 @@ export function withDiskMoves(plan: Plan): Plan {
   return { ...plan, properties, clients: { ...plan.clients, topics }, movesBetweenDisks: true }
 }
 
-/** Requests random moves, which also redirect and cancel earlier ones, and cordons disks. */
+/** Requests random moves between disks, including redirects and cancellations, and cordons disks. */
 export class DiskOperator {
   private readonly draw: Draw
   private readonly horizonUs: number

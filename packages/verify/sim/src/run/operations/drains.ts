@@ -9,7 +9,7 @@ const SET = 0
 const DELETE = 1
 const CORDON = 'cordoned.log.dirs'
 
-/** Drains brokers, stops them and unregisters them, as `millrace cluster drain --remove` does with its user. */
+/** Drains, stops and unregisters brokers, like an operator who runs `millrace cluster drain --remove`. */
 export class Drains {
   private readonly cluster: Cluster
   private readonly leaving = new Set<number>()
@@ -18,7 +18,7 @@ export class Drains {
     this.cluster = cluster
   }
 
-  /** Whether the other brokers are enough for the replicas of each partition. */
+  /** Whether the remaining brokers can satisfy every partition's replication factor. */
   mayLeave(id: number, image: ClusterImage): boolean {
     const others = [...image.brokers.keys()].filter((other) => other !== id && !this.leaving.has(other)).length
     const factors = [...image.topics.values()].flatMap(({ partitions }) => partitions.map((one) => one.replicas.length))
@@ -29,7 +29,7 @@ export class Drains {
     this.leaving.add(id)
   }
 
-  /** The broker comes back, whether it has left or not. */
+  /** Brings a broker back, whether or not its removal has completed. */
   end(id: number): void {
     if (this.leaving.delete(id)) this.cluster.bringBack(id)
   }

@@ -9,14 +9,14 @@ import { LOG_MESSAGES } from '../checks/rare-paths.ts'
 
 const KILL_PERCENT = 60
 
-/** The cluster writes the formats of Millrace 0.1 at first, and an operator finalizes it while the faults last. */
+/** Starts the cluster with the formats of Millrace 0.1, and has an operator finalize the upgrade during the faults. */
 export function withFinalization(plan: Plan): Plan {
   const draw = new Draw(new SeededRandom(`finalization/${plan.seed}`))
   const finalizesAtUs = Math.floor((plan.horizonUs * draw.between(10, 70)) / 100)
   return { ...plan, properties: { ...plan.properties, 'finalize.new.cluster': 'false' }, finalizesAtUs }
 }
 
-/** The request of `millrace cluster finalize`, which the operator repeats until it has had its effect. */
+/** Returns the request of `millrace cluster finalize`, which the operator repeats until it takes effect. */
 export function finalizeRequest(
   { finalizesAtUs = Infinity }: Plan,
   image: ClusterImage,
@@ -40,7 +40,7 @@ export class FinalizationKiller {
     this.draw = new Draw(new SeededRandom(`finalization-kills/${seed}`))
   }
 
-  /** The kill that follows this line of a node's log, with `atUs` counted from now, or null. */
+  /** Returns the kill that this log line triggers, with `atUs` relative to now, or null. */
   after(node: number, line: string): Action | null {
     const { draw } = this
     if (LOG_MESSAGES['finalization decided']?.test(line) !== true || !draw.chance(KILL_PERCENT)) return null

@@ -20,13 +20,13 @@ export interface MembershipDeps {
 }
 
 /**
- * Which nodes should be voters and brokers. An operator retries until they are, with the requests of `millrace quorum` and
- * `millrace cluster drain --remove`.
+ * The desired sets of voters and brokers. A simulated operator works toward them with the requests of `millrace quorum`
+ * and `millrace cluster drain --remove`.
  */
 export class Membership {
   private readonly deps: MembershipDeps
   private readonly drains: Drains
-  /** The controllers that surely vote: they have been added, and nobody removes them. */
+  /** The controllers that are certainly voters: they have been added, and are not being removed. */
   private readonly sure: Set<number>
   private readonly removed = new Set<number>()
 
@@ -36,7 +36,7 @@ export class Membership {
     this.sure = new Set(deps.initialVoters)
   }
 
-  /** A majority of these must keep its disks. */
+  /** The current voters, a majority of which must keep their disks. */
   get voters(): readonly number[] {
     return [...this.sure]
   }

@@ -15,19 +15,22 @@ export interface OperationsDeps {
   readonly faultBudget: FaultBudget
   readonly files: ServerFiles
   readonly duplicates: DuplicateNodes
-  /** Whether something was committed. Before that the cluster may depend on each disk. */
+  /** Whether any metadata has been committed. Until then, the cluster may not survive the loss of a disk. */
   readonly isBootstrapped: () => boolean
 }
 
-/** Routine operations. Operators follow the manual: most controllers and enough replicas keep their disks. */
+/**
+ * Performs routine operations as the manual prescribes, so a majority of controllers and enough replicas keep their
+ * disks.
+ */
 export class Operations {
   readonly membership: Membership
   private readonly deps: OperationsDeps
-  /** Mounts the disk that is missing in a node. */
+  /** For each node with an unmounted disk, the function that remounts it. */
   private readonly missing = new Map<number, () => void>()
-  /** A node with an empty disk that must find its cluster first. */
+  /** A node with an empty disk that must rejoin its cluster before the next operation. */
   private awaited: number | null = null
-  /** For each node the controllers that have moved since its process started, by the number of that process. */
+  /** For each node process, the controllers whose addresses have changed since it started. */
   private readonly moved = new Map<string, Set<number>>()
 
   constructor(deps: OperationsDeps) {
@@ -59,7 +62,10 @@ export class Operations {
     }
   }
 
-  /** To be called before a fault, because a second node cannot know that its id is in use while the first one does not respond. */
+  /**
+   * Stops any duplicate node before a fault, because it cannot detect the ID conflict while the original is
+   * unresponsive.
+   */
   beforeFault(): void {
     this.deps.duplicates.end()
   }
@@ -73,8 +79,8 @@ export class Operations {
   }
 
   /**
-   * Returns whether the disk of a node may be empty at its next start. If its file names only itself, it learns of its cluster only from the other
-   * controllers. So they must run, and the operator waits for the node before anything else happens.
+   * Whether a node may restart with an empty disk. If its config lists only itself, it depends on the other controllers
+   * to find its cluster. They must then be running, and the operator waits for the node before continuing.
    */
   mayEmpty(id: number): boolean {
     const { nodes } = this.deps.cluster
@@ -108,7 +114,10 @@ export class Operations {
     return true
   }
 
-  /** If another disk is damaged now, the node keeps the new directory: the others may need what is in it. */
+  /**
+   * Remounts a node's disk. Skipped if another disk is now damaged, because the cluster may need the data written in
+   * the meantime.
+   */
   private mount(id: number): void {
     const { cluster, faultBudget } = this.deps
     const mount = this.missing.get(id)
@@ -132,7 +141,9 @@ export class Operations {
     return true
   }
 
-  /** A process that has read its file before all controllers moved may know none of the new addresses. */
+  /**
+   * Restarts nodes that know no current controller address, because all controllers moved after they read their config.
+   */
   private restartLost(): void {
     const { cluster } = this.deps
     const controllers = cluster.nodes.filter(({ machine }) => machine.config.controller).length

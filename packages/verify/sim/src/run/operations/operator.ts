@@ -2,23 +2,23 @@ import type { PartitionImage } from '@millrace/metadata'
 import { activeController } from '../checks/convergence.ts'
 import type { SimNode } from '../cluster/sim-node.ts'
 
-/** After this time without a leader the operator elects one. */
+/** How long a partition is leaderless before the operator forces an election. */
 const ELECT_AFTER_US = 10_000_000
 
-/** What the operator needs. */
 export interface OperatorDeps {
   readonly nodes: readonly SimNode[]
-  /** Whether no better replica than the current ones can come back. */
+  /** Whether an unclean election is justified, because no more complete replica can come back. */
   mayForce(partition: PartitionImage): boolean
   /** Elects any replica as leader, whatever data it has. */
   elect(topic: string, partition: number): void
 }
 
 /**
- * Elects leaders for partitions that have lost all their complete replicas. This happens if a topic was created while most brokers were down and the rest
- * was wiped afterwards. In page-cache mode it also happens if all processes died and one disk was lost: nobody knows whether the others have everything.
- * Or all replicas that were known to be complete were restored, and the last leader's backup is damaged. The cluster rightly waits for an operator then.
- * If a better replica may come back, the operator waits, too.
+ * Forces elections for partitions without a complete replica, unless a better replica may still return. The cluster
+ * rightly waits for an operator in these cases:
+ * - A topic was created while most brokers were down, and the rest were then wiped.
+ * - In page-cache mode, all processes died and one disk was lost, so no replica is known to be complete.
+ * - All complete replicas were restored from backups, and the last leader's backup is damaged.
  */
 export class Operator {
   private readonly deps: OperatorDeps

@@ -6,7 +6,7 @@ interface At {
 }
 
 interface Lasting extends At {
-  /** How long the fault lasts. Then the node starts again, or the link works again. */
+  /** How long until the node restarts or the link heals. */
   readonly forUs: number
 }
 
@@ -26,7 +26,10 @@ export type OperatorAction =
       readonly disk: 'empty' | 'copy'
     })
   | (Lasting & {
-      /** Controllers get other addresses, which are in all files from then on. If there are several, all nodes of the cluster are stopped meanwhile. */
+      /**
+       * Controllers move to new addresses, and all config files are updated. If several move, the whole cluster is
+       * stopped meanwhile.
+       */
       readonly kind: 'new-address'
       readonly nodes: readonly number[]
     })
@@ -37,7 +40,10 @@ export type OperatorAction =
   /** A broker is drained, stopped and unregistered, and starts again later. */
   | (Lasting & { readonly kind: 'remove-broker'; readonly node: number })
 
-/** A fault that the nemesis injects, or something that an operator does. It has no effect if it does not apply at its time, for example because the node is already down. */
+/**
+ * An injected fault or an operator's action. It is skipped if it does not apply when due, for example because the node
+ * is already down.
+ */
 export type Action = Fault | OperatorAction
 
 export type Fault =
@@ -63,7 +69,7 @@ export type Fault =
       readonly ageUs: number
       /** How long it took to copy the files one by one. Absent for a snapshot of the whole disk. */
       readonly copyUs?: number
-      /** A broker that keeps its disk. As long as it has everything, any number of other brokers may be restored. */
+      /** A broker that keeps its disk. While it has all records, any number of other brokers may be restored. */
       readonly intact?: number
     })
   | (Lasting & {
@@ -78,7 +84,7 @@ export type Fault =
       readonly kind: 'clock-jump'
       readonly node: number
       readonly byMs: number
-      /** The change is spread over this time. The default is one step. */
+      /** The period over which the clock is slewed. By default, it jumps at once. */
       readonly forUs?: number
     })
   | (At & {

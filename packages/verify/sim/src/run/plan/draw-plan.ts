@@ -17,7 +17,10 @@ import { electsUncleanly } from '../scenarios/tiered-plan.ts'
 
 /** How often each kind of cluster is chosen. */
 const SHAPES = { one: 6, three: 70, five: 14, split: 10 }
-/** A broker can be removed only if there are more than a topic needs. The real client meets the same in small clusters, which run faster. */
+/**
+ * The cluster sizes by scenario. Removing a broker needs more brokers than replicas. Client scenarios prefer small
+ * clusters, which run faster and test the same.
+ */
 const ONLY_THREE = { one: 0, three: 100, five: 0, split: 0 }
 const SHAPES_BY_SCENARIO: Partial<Record<ScenarioName | 'random', typeof SHAPES>> = {
   operations: { one: 0, three: 40, five: 45, split: 15 },
@@ -47,9 +50,12 @@ const SHAPES_BY_SCENARIO: Partial<Record<ScenarioName | 'random', typeof SHAPES>
   migration: { one: 5, three: 90, five: 0, split: 5 },
 }
 
-/** For operations: a second node with a used id is rejected only as long as the first one responds. */
+/**
+ * The `operations` scenario needs a lossless network, because a duplicate node ID is rejected only while the first node
+ * responds.
+ */
 const LOSSLESS = { breakPer10k: 0, retransmitPer10k: 0 }
-/** For operations: if a node stops itself or does not start, no error of its disk must excuse it. */
+/** The `operations` scenario has no disk errors, which would excuse a node that stops itself or fails to start. */
 const FAULTLESS = { slowPer100k: 0, readErrorPer100k: 0, writeErrorPer100k: 0, syncErrorPer100k: 0, fullPer100k: 0 }
 
 const S = 1_000_000
@@ -58,7 +64,10 @@ const TRANSACTIONS_PERCENT = 30
 const RECURRING_PERCENT = 40
 const OPERATED_PERCENT = 15
 const LAYERS = 3
-/** The clients of scenarios that are about what clients do. In `busy-topics` those that do not work with recurring topics do little, so that a run is short. */
+/**
+ * Client settings by scenario. In `busy-topics`, the clients that do not use recreated topics are mostly idle, to keep
+ * runs short.
+ */
 const CLIENTS_OF: Partial<Record<ScenarioName, Partial<ClientsPlan>>> = {
   'busy-topics': {
     recurring: 2,
@@ -95,11 +104,11 @@ const CLIENTS_OF: Partial<Record<ScenarioName, Partial<ClientsPlan>>> = {
   macos: { recurring: 1, rates: { thinkMeanUs: 100_000 } },
   windows: { recurring: 2, rates: { thinkMeanUs: 100_000 } },
   'restored-backups': { rates: { thinkMeanUs: 100_000 } },
-  // Offsets of a group without members expire.
+  // This adds a group without members, whose offsets can expire.
   'wrong-clock': { recurring: 1 },
 }
 
-/** Creates the random plan of a seed. With a scenario its faults are only that one, repeated. */
+/** Creates the random plan of a seed. With a scenario, the plan repeats only that scenario's faults. */
 export function drawPlan(seed: number, scenario?: ScenarioName): Plan {
   if (scenario === 'mixed') return drawPlan(seed, scenarioOfMixed(seed))
   return withSmallLimits(applyVariations(drawBasicPlan(seed, scenario), scenario))
@@ -145,7 +154,8 @@ function drawBasicPlan(seed: number, scenario?: ScenarioName): Plan {
           ...drawOperations(random, shape),
         ]),
   ])
-  // Here most clocks can be wrong from the bootstrap on, which no node can detect. The scenario `clocks` checks retention.
+  // Disable time-based retention if clocks are wrong, because no node can detect a majority that is wrong from the
+  // start. The `clocks` scenario covers retention.
   const retention = hasGoodClocks({ acts }) ? {} : { 'log.retention.ms': '-1' }
   const initialVoters = scenario === 'operations' ? drawInitialVoters(new Draw(random.fork('founders')), nodes) : {}
   const seesMounts = acts.some(({ kind }) => kind === 'unmount') && new Draw(random.fork('mounts')).chance(50)
@@ -169,14 +179,14 @@ function drawBasicPlan(seed: number, scenario?: ScenarioName): Plan {
   }
 }
 
-/** Some runs have several independent sequences of faults at the same time, so that faults overlap which otherwise come one after the other. */
+/** Draws a run's faults. Some runs layer several independent sequences, so that their faults overlap. */
 function drawActions(random: SeededRandom, shape: FaultSequenceOptions): readonly Action[] {
   const layers = new Draw(random.fork('layers')).chance(LAYERED_PERCENT) ? LAYERS : 1
   const tapes = Array.from({ length: layers }, () => drawFaultSequence(new Draw(random.fork('acts')), shape))
   return tapes.flat()
 }
 
-/** Nodes with several log directories lose one of them more often than the random sequence alone would have it. */
+/** Adds extra directory failures for nodes with several log directories. */
 function drawFailedDirectories(
   random: SeededRandom,
   shape: FaultSequenceOptions,
@@ -190,7 +200,10 @@ function drawFailedDirectories(
   )
 }
 
-/** Some clusters are operated while anything fails. A second node with a used id is left out, because it is rejected only as long as the first one responds. */
+/**
+ * Adds operator actions during the faults of some runs. Duplicate node IDs are excluded, because they are rejected only
+ * while the first node responds.
+ */
 function drawOperations(random: SeededRandom, shape: FaultSequenceOptions): readonly Action[] {
   const draw = new Draw(random.fork('operations'))
   if (shape.scenario !== undefined || !draw.chance(OPERATED_PERCENT)) return []
@@ -203,7 +216,7 @@ function inOrder(acts: readonly Action[]): readonly Action[] {
   return acts.toSorted((a, b) => a.atUs - b.atUs)
 }
 
-/** In page-cache mode acknowledged records may be lost in a power cut, so these runs have none. */
+/** Excludes faults such as power cuts in page-cache mode, where they can legitimately lose acknowledged records. */
 function forbiddenKinds(properties: Plan['properties']): readonly ActionKind[] {
   return properties['flush.mode'] === 'pagecache' ? ['power-cut', 'dead-directory', 'restore', 'unmount'] : []
 }
@@ -217,12 +230,12 @@ function drawNodes(draw: Draw, shapes: ReturnType<typeof shapeWeights>): readonl
   const node = (id: number, broker: boolean, controller: boolean): NodePlan => ({ id, broker, controller, ...clocks() })
   if (shape === 'split') return [1, 2, 3, 4, 5, 6].map((id) => node(id, id > 3, id <= 3))
   const count = { one: 1, three: 3, five: 5 }[shape]
-  // Of the clusters with five nodes a fifth has three voters.
+  // 40% of the five-node clusters have only three voters.
   const voters = count === 5 && draw.chance(40) ? 3 : count
   return Array.from({ length: count }, (_, at) => node(at + 1, true, at < voters))
 }
 
-/** Half of the clusters with operators began small. */
+/** Half of the clusters with operators start with only some controllers as voters. */
 function drawInitialVoters(draw: Draw, nodes: readonly NodePlan[]): Pick<Plan, 'initialVoters'> {
   const controllers = nodes.filter(({ controller }) => controller).map(({ id }) => id)
   return draw.chance(50) ? {} : { initialVoters: controllers.slice(0, draw.pick([1, 1, controllers.length - 1])) }
@@ -262,7 +275,7 @@ function drawProperties(draw: Draw): Readonly<Record<string, string>> {
     'controlled.shutdown.timeout.ms': '5000',
     // Sometimes small enough that journal files are used again within a run.
     'journal.file.bytes': String(draw.pick([8_192, 65_536, 33_554_432])),
-    // The smallest valid value, because the file that reserves a quarter of it is written often.
+    // Use the minimum, because nodes often rewrite a reserve file of a quarter of this size.
     'log.dir.min.free.bytes': '1048576',
     'offsets.retention.check.interval.ms': '1000',
     'offsets.topic.num.partitions': String(draw.between(1, 3)),
@@ -305,7 +318,10 @@ function transactionProperties(nodes: readonly NodePlan[]): Readonly<Record<stri
   }
 }
 
-/** The checkers expect that a log keeps what was written. So only the topic that has its own cleanup policy is compacted. */
+/**
+ * Enables compaction in some runs, but only for one dedicated topic, because the checkers expect other logs to keep
+ * every record.
+ */
 function drawCompaction(draw: Draw): Readonly<Record<string, string>> {
   if (!draw.chance(30)) return { 'log.cleaner.enable': 'false' }
   return { 'log.cleaner.enable': 'true', 'log.cleaner.min.cleanable.ratio': '1', 'log.cleaner.backoff.ms': '700' }

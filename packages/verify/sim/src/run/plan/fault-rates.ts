@@ -1,7 +1,7 @@
 import type { Draw } from '@millrace/base'
 import type { DiskFaults, NetworkFaults } from '@millrace/sim-world'
 
-/** How slow and faulty the network of a run is. */
+/** Draws the latency and fault rates of a run's network. */
 export function drawNetwork(draw: Draw): NetworkFaults {
   return {
     delayMinUs: draw.pick([50, 200, 1_000, 10_000]),
@@ -13,7 +13,7 @@ export function drawNetwork(draw: Draw): NetworkFaults {
   }
 }
 
-/** The same for its disks. */
+/** Draws the latency and fault rates of a run's disks. */
 export function drawDisk(draw: Draw): DiskFaults {
   return {
     delayMinUs: draw.pick([20, 100, 1_000]),

@@ -2,16 +2,15 @@ import type { Draw } from '@millrace/base'
 import { type Action, type ActionKind, type DamageKind, FAULT_KINDS, type FaultKind, hostOf } from './action.ts'
 import { drawScenario, type ScenarioName } from '../scenarios/scenarios.ts'
 
-/** Options of a random sequence of faults. */
 export interface FaultSequenceOptions {
   readonly nodes: readonly number[]
   readonly clients: readonly string[]
   /** The faults start in [fromUs, toUs). */
   readonly fromUs: number
   readonly toUs: number
-  /** Kinds that this run does not have. */
+  /** The kinds of faults to exclude. */
   readonly without: readonly ActionKind[]
-  /** The only scenario of this run, run repeatedly. */
+  /** If set, the sequence only repeats this scenario. */
   readonly scenario?: ScenarioName | undefined
 }
 
@@ -104,7 +103,7 @@ function drawDamage(draw: Draw): DamageKind {
   return draw.weighted({ 'bit-rot': 5, 'misdirected-write': 3, 'lost-file': 2, 'lost-vote': 1 })
 }
 
-/** Chooses mostly one node, sometimes several, rarely all. */
+/** Picks the nodes that a fault hits: usually one, sometimes several, rarely all. */
 function victims(draw: Draw, { nodes }: FaultSequenceOptions): readonly number[] {
   const many = draw.between(1, 100)
   if (many <= 5) return nodes

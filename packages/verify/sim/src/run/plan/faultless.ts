@@ -1,6 +1,6 @@
 import type { DiskFaults, NetworkFaults } from '@millrace/sim-world'
 
-/** A network that only delays. */
+/** A network with latency but no faults. */
 export const FAULTLESS_NETWORK: NetworkFaults = {
   delayMinUs: 200,
   delayMeanUs: 500,

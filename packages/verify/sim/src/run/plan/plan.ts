@@ -11,7 +11,7 @@ import type { SchedulesPlan } from '../../workload/schedules/plan.ts'
 import type { StreamsPlan } from '../../workload/streams/plan.ts'
 import type { Action } from './action.ts'
 
-/** Faults of a whole node. They hit the active controller, or a broker that is not. */
+/** Faults of a whole node. They hit either the active controller or another broker. */
 export const NODE_FAULTS = [
   'dead',
   'frozen',
@@ -34,7 +34,7 @@ export const LOG_FAULTS = ['last-disk-hangs', 'last-disk-fails', 'bad-sector', '
 
 /** The limits that are smaller in a run than in production. */
 export type SmallLimits = LimitValues & {
-  /** `queued.max.request.bytes`. */
+  /** The value of `queued.max.request.bytes`. */
   readonly requestBudgetBytes?: number
   /** The maximum stack depth of a node. */
   readonly stackFrames?: number
@@ -43,36 +43,38 @@ export type SmallLimits = LimitValues & {
 /** How a cluster is lost and restored. */
 export interface RestoresPlan {
   readonly bucket: BucketFaults
-  /** The restore gets the bucket as it is at this time, or after the first backup if that is later. */
+  /**
+   * When the cluster is lost and its bucket is copied for the restore. This is postponed until after the first backup.
+   */
   readonly lossUs: number
-  /** Instead, topics are deleted by mistake after the faults, and an earlier point is restored. */
+  /** Whether topics are deleted by mistake and an earlier point is restored, instead of the cluster being lost. */
   readonly isMistake: boolean
   /** The number of faults during each restore. With two entries, the restored cluster is lost too. */
   readonly interruptions: readonly number[]
 }
 
-/** A topic is deleted and undeleted. */
+/** An accidental topic deletion, followed by an undelete. */
 export interface Accident {
   /** Whether the deletion takes a last restore point, as `millrace topic delete` does. */
   readonly isSafe: boolean
   /** Whether another topic takes the name before the undelete. */
   readonly isReused: boolean
   readonly absentMs: number
-  /** When a broker is killed. One that is killed before the deletion returns after the undelete. */
+  /** When a broker is killed. With `before`, it stays down through both the deletion and the undelete. */
   readonly kill: 'never' | 'before' | 'deletion' | 'undelete'
 }
 
 export interface UndeletesPlan {
   readonly bucket: BucketFaults
-  /** All accidents happen to this topic, and only the applications that use it run. */
+  /** The topic that is deleted and undeleted. Only the applications that use it run. */
   readonly topic: string
   readonly accidents: readonly Accident[]
 }
 
-/** The plan of a share group, and the fault that a node has during all its steps. */
+/** The plan of a share group, with an optional node fault that lasts through all its steps. */
 export interface QueuesRunPlan extends QueuesPlan {
   readonly lasting: LastingKind | null
-  /** The timeout for each part of a run, once the faults have ended or only a lasting one is left. */
+  /** The timeout for each phase of a run, once all transient faults have ended. */
   readonly boundUs: number
 }
 
@@ -82,7 +84,7 @@ export interface ForeignFile {
   readonly node: number
   /** The path in the log directory. `*` stands for the name of a partition's directory. */
   readonly name: string
-  /** Whether it is a copy of that directory. Otherwise it is a small file. */
+  /** Whether to copy a partition's directory, instead of creating a small file. */
   readonly isCopy: boolean
 }
 
@@ -90,41 +92,39 @@ export type LastingKind = (typeof NODE_FAULTS)[number] | (typeof LOG_FAULTS)[num
 
 export interface LastingPlan {
   readonly kind: LastingKind
-  /** Whether the faulty node is the active controller. Otherwise it is a broker that is not. */
+  /** Whether the faulty node is the active controller, instead of another broker. */
   readonly isActive: boolean
   /** Whether the node is restarted before the fault, so that the first records are no longer in its memory. */
   readonly isCold: boolean
   /** Whether the journals of all nodes are slower than the load, so that they are never idle. */
   readonly isBusy: boolean
-  /** Whether new clients have the faulty node first in their bootstrap list. Otherwise they do not know it. */
+  /** Whether new clients have the faulty node first in their bootstrap list. Otherwise it is left out. */
   readonly isKnown: boolean
   /** Whether the repair includes a restart. Otherwise the node must notice that the fault is gone. */
   readonly restarts: boolean
-  /** Whether a partition from all nodes spares the link to the active controller, which then considers the broker healthy. */
+  /** Whether an isolated broker keeps its link to the active controller, which then considers it healthy. */
   readonly sparesController: boolean
 }
 
-/** One node of a plan. */
 export interface NodePlan {
   readonly id: number
   readonly broker: boolean
   readonly controller: boolean
-  /** The drift of its clocks, in parts per million, and the error of its wall clock at the start. */
+  /** The node's clock drift in parts per million, and the initial error of its wall clock. */
   readonly driftPpm: number
   readonly wallOffsetMs: number
 }
 
-/** The clients of a plan. */
 export interface ClientsPlan {
   readonly count: number
   readonly topics: readonly TopicPlan[]
-  /** Absent in plans without transactions. */
+  /** The transactional workload, if any. */
   readonly transactions?: TransactionsSpec
-  /** The number of topics that are deleted and created again. Absent in plans without them. */
+  /** The number of topics that are repeatedly deleted and recreated. */
   readonly recurring?: number
-  /** Programs that use the real client. Absent in plans without them. */
+  /** Programs that use the real client. */
   readonly programs?: readonly ProgramPlan[]
-  /** How the clients behave in a scenario that is about their requests. All other rates are random. */
+  /** Client rates that the scenario fixes. All other rates are random. */
   readonly rates?: Partial<WorkloadRates>
 }
 
@@ -133,7 +133,7 @@ export interface TopicPlan {
   readonly partitions: number
   readonly replicas: number
   readonly minInSync: number
-  /** Whether `unclean.leader.election.enable` is set. Absent if it is not. */
+  /** Whether `unclean.leader.election.enable` is set. */
   readonly isUnclean?: true
 }
 
@@ -141,59 +141,62 @@ export interface TopicPlan {
 export interface Plan {
   readonly seed: number
   readonly nodes: readonly NodePlan[]
-  /** The controllers that create the cluster, the only ones in all files. The others are added later. Absent if all create it. */
+  /**
+   * The controllers that bootstrap the cluster and are listed in the config files. The rest are added later. Default:
+   * all.
+   */
   readonly initialVoters?: readonly number[]
   /** The settings in the server.properties of every node. */
   readonly properties: Readonly<Record<string, string>>
   readonly clients: ClientsPlan
   readonly network: NetworkFaults
   readonly disk: DiskFaults
-  /** The mount points that all nodes see. Absent if they cannot see them. */
+  /** The mount points that the nodes see. If absent, nodes cannot see mount points. */
   readonly mounts?: readonly string[]
-  /** Whether the disks are case-insensitive. Absent if they are not. */
+  /** Whether the disks are case-insensitive. */
   readonly ignoresCase?: true
   /** The operating system whose file system semantics the disks simulate. Absent for Linux. */
   readonly system?: 'macos' | 'windows'
-  /** What other programs put into log directories. Absent in plans without that. */
+  /** Files that other programs put into log directories. */
   readonly foreign?: readonly ForeignFile[]
   /** When the faults end. */
   readonly horizonUs: number
   readonly acts: readonly Action[]
-  /** The cluster migrates one of its own topics, and cuts over to the copy. Absent in plans without that. */
+  /** Whether the cluster mirrors one of its own topics, and cuts over to the mirror. */
   readonly isMoving?: true
-  /** Two operators move partitions between brokers in three racks. Absent in plans without them. */
+  /** Whether two operators move partitions between brokers in three racks. */
   readonly hasOperators?: true
-  /** Programs cause work that the listener holds back. Absent in plans without them. */
+  /** Whether programs send requests that the listener has to defer, for example because of a quota. */
   readonly holdsBack?: true
-  /** A client commits offsets while its coordinators are killed. Absent in plans without it. */
+  /** Whether a client commits offsets while its coordinators are killed. */
   readonly commitsOffsets?: true
-  /** A fault of one node that lasts until the others have shown that they work without it. Absent in plans without one. */
+  /** A fault of one node, which lasts until the other nodes have shown that they work without it. */
   readonly lasting?: LastingPlan
-  /** Random consumer programs, which have faults of their own. Absent in plans without them. */
+  /** Random consumer programs, which have faults of their own. */
   readonly consumers?: ConsumersPlan
-  /** A consumer that must keep up with live traffic. Absent in plans without one. */
+  /** A consumer that must keep up with live traffic. */
   readonly keepUp?: KeepUpPlan
-  /** Controllers are killed while they write a divided decision. Absent in plans without that. */
+  /** Whether controllers are killed between the entries of a multi-entry decision. */
   readonly killsBetweenParts?: true
-  /** From this time on an operator finalizes the cluster. Absent in plans whose cluster is finalized from the start. */
+  /** When an operator starts finalizing the upgrade. If absent, the cluster starts finalized. */
   readonly finalizesAtUs?: number
-  /** An operator moves replicas between the disks of each broker. Absent in plans without that. */
+  /** Whether an operator moves replicas between the disks of each broker. */
   readonly movesBetweenDisks?: true
-  /** Workloads that share disks of a limited speed. Absent in plans without them. */
+  /** Workloads that compete for speed-limited disks. */
   readonly busyDisks?: BusyDisksPlan
-  /** A share group. Absent in plans without one. */
+  /** A share group workload. */
   readonly queues?: QueuesRunPlan
-  /** Tiered topics and their bucket. Absent in plans without them. */
+  /** Tiered topics and their bucket. */
   readonly tiered?: TieredPlan
-  /** The loss of the cluster, and its restore from the bucket. Absent in plans without them. */
+  /** The loss of the cluster, and its restore from the bucket. */
   readonly restores?: RestoresPlan
-  /** Absent in plans in which no topic is undeleted. */
+  /** Accidental topic deletions and their undeletes. */
   readonly undeletes?: UndeletesPlan
-  /** Programs that schedule records. Absent in plans without them. */
+  /** Programs that schedule records. */
   readonly schedules?: SchedulesPlan
-  /** A stream processing application. Absent in plans without one. */
+  /** A stream processing application. */
   readonly streams?: StreamsPlan
-  /** Absent in plans with the limits of production. */
+  /** Reduced internal limits. If absent, the production limits apply. */
   readonly limits?: SmallLimits
   /** Nodes that stay down after the faults have ended. The cluster must work without them. */
   readonly lost: readonly number[]
@@ -207,7 +210,10 @@ export function workloadOptions({
   return { clients: count, calmFromUs: horizonUs, ...clients }
 }
 
-/** The smallest `min.insync.replicas` of all topics, also of the internal ones. Without planned topics the clients may create any. */
+/**
+ * Returns the smallest `min.insync.replicas` of any topic, including internal topics. Returns 1 if the plan has no
+ * topics, because clients may then create their own.
+ */
 export function lowestMinInSync({ nodes, clients: { topics } }: Plan): number {
   if (topics.length === 0) return 1
   return Math.min(defaultReplication(nodes).minInSync, ...topics.map(({ minInSync }) => minInSync))

@@ -3,15 +3,17 @@ import { SeededRandom } from '@millrace/runtime'
 import type { Plan, SmallLimits } from './plan.ts'
 
 const SMALL_PERCENT = 50
-/** The shares of the table that a plan shrinks. With few small limits the others do not hide their effects. */
+/**
+ * The percentages of the limit table that a plan may shrink. Shrinking only a few keeps limits from masking each other.
+ */
 const SHARES_PERCENT = [15, 40, 80]
 const SMALL_STACK_PERCENT = 50
-/** A node needs about 70. */
+/** The depth limit of a small stack. A node normally needs about 70 frames. */
 const STACK_FRAMES = 128
 const MIN_REQUEST_BUDGET = 1024
 /**
- * The steady load of a lasting fault sends records faster than the slowed journal can write them one by one, or the slowed disk can read them
- * back. So these plans keep the limits on what shares one write, and the tail cache.
+ * The limits that are not shrunk under a lasting fault's steady load: write batching and the tail cache. A slowed disk
+ * could not keep up if it wrote records one by one, or read them back.
  */
 const FOR_STEADY_LOAD: ReadonlySet<string> = new Set<keyof SmallLimits>([
   'journalGroupEntries',
@@ -25,8 +27,8 @@ const FOR_STEADY_LOAD: ReadonlySet<string> = new Set<keyof SmallLimits>([
   'requestBudgetBytes',
 ])
 /**
- * A crawling disk takes up to a second per call. If appends cannot share a journal write, or each needs a sync before
- * it, the commits of one transaction take longer than its program waits.
+ * The limits that are not shrunk on a disk that takes up to a second per call. Without shared journal writes, or with a
+ * sync before each append, transactions would time out.
  */
 const FOR_CRAWLING_DISK: ReadonlySet<string> = new Set<keyof SmallLimits>([
   'journalGroupEntries',
@@ -34,9 +36,12 @@ const FOR_CRAWLING_DISK: ReadonlySet<string> = new Set<keyof SmallLimits>([
   'largeAppendBytes',
 ])
 
-/** Gives half of all plans small limits. Each limit has random numbers of its own, so a new row of the table leaves the others as they are. Those of a scenario stay. */
+/**
+ * Gives half of all plans small limits, keeping any that the scenario has set. Each limit has its own random stream, so
+ * adding a limit does not change the others.
+ */
 export function withSmallLimits(plan: Plan): Plan {
-  // The latency bounds hold for the limits of production.
+  // Skip busy-disk plans, whose latency bounds assume the production limits.
   if (plan.busyDisks !== undefined) return plan
   const drawOf = (label: string): Draw => new Draw(new SeededRandom(`knobs/${plan.seed}/${label}`))
   const draw = drawOf('plan')
@@ -52,18 +57,18 @@ export function withSmallLimits(plan: Plan): Plan {
   })
   const limits = { ...(Object.fromEntries(values) as SmallLimits), ...plan.limits }
   if (!draw.chance(SMALL_STACK_PERCENT)) return { ...plan, limits }
-  // Readers that often jump to a time make the nodes go through their lists of segments.
+  // Make readers seek by time often, so that nodes walk their segment lists on the small stack.
   const clients = { ...plan.clients, rates: { moveMeanUs: 1_000_000, ...plan.clients.rates } }
   return { ...plan, clients, limits: { ...limits, stackFrames: STACK_FRAMES } }
 }
 
-/** A run does not reach a limit above this. */
+/** Returns the largest value of a limit that a run can still reach. */
 function maxReachable(name: string): number {
   if (name.endsWith('Us')) return 30_000_000
   return /Bytes(PerLog)?$/.test(name) ? 65_536 : 8
 }
 
-/** Each order of magnitude is equally likely, and so is the minimum value itself. */
+/** Draws a small limit. Each order of magnitude is equally likely, and so is `min` itself. */
 function drawSmall(draw: Draw, min: number, max: number): number {
   const bounds = [min]
   for (let bound = Math.max(2 * min, 1); bound <= max; bound *= 2) bounds.push(bound)
@@ -71,13 +76,12 @@ function drawSmall(draw: Draw, min: number, max: number): number {
   return draw.between(Math.max(min, Math.ceil(bound / 2)), bound)
 }
 
-/** Those of the limits that are rows of the table. */
+/** Returns only the limits that are in `LIMIT_TABLE`. */
 export function tableValues(limits: SmallLimits = {}): LimitValues {
   const rows = Object.entries(limits).filter(([name]) => Object.hasOwn(LIMIT_TABLE, name))
   return Object.fromEntries(rows) as Record<LimitName, number>
 }
 
-/** Describes the limits in one line. */
 export function describeLimits(limits: SmallLimits): string {
   const values = Object.entries(limits).map(([name, value]) => `${name} ${value}`)
   return `small limits: ${values.join(', ') || 'none'}`

@@ -26,7 +26,7 @@ type Variation = (plan: Plan) => Plan
 
 const S = 1_000_000
 
-/** What is added to some of the random plans, and to how many of 100. */
+/** The variations of random plans, each with the percentage of plans that it applies to. */
 const OF_RANDOM_PLANS: readonly (readonly [percent: number, Variation])[] = [
   [30, withDrawnNames],
   [30, withForeignFiles],
@@ -37,7 +37,7 @@ const OF_RANDOM_PLANS: readonly (readonly [percent: number, Variation])[] = [
   [40, withFinalization],
 ]
 
-/** What half of the plans of `disks` combine their moves with. */
+/** The variations that half of the `disks` plans combine with their replica moves. */
 const DISK_BASES: readonly Variation[] = [
   withTiers,
   withLargeAppends,
@@ -45,7 +45,7 @@ const DISK_BASES: readonly Variation[] = [
   (plan) => withDividedDecisions(withDrawnNames(until(plan, 25 * S))),
 ]
 
-/** What scenarios change besides the faults. */
+/** How each scenario changes the plan, apart from its faults. */
 const OF_SCENARIOS: Partial<Record<ScenarioName, Variation>> = {
   migration: withMigration,
   'real-clients': withPrograms,
@@ -65,11 +65,13 @@ const OF_SCENARIOS: Partial<Record<ScenarioName, Variation>> = {
   'lasting-fault': withLastingFault,
   'odd-names': (plan) => withForeignFiles(withDrawnNames(until(plan, 20 * S))),
   'new-topics': withNewTopics,
-  // With three replicas on three nodes, the controllers would lose their majority before a partition loses its ISR.
+  // Use two replicas. With three replicas on three nodes, the controllers would lose their majority before a partition
+  // loses its ISR.
   'unclean-elections': (plan) =>
     withTopics(until(plan, 20 * S), { isUnclean: true, partitions: 3, replicas: 2, minInSync: 1 }),
   'divided-decisions': (plan) => withDividedDecisions(withTopics(until(plan, 25 * S), { partitions: 4 })),
-  // With one replica, no decision about another broker makes the elections that an interrupted unfencing has left.
+  // Use one replica. Otherwise a decision about another broker could complete the elections that an interrupted
+  // unfencing left unfinished.
   'interrupted-elections': (plan) =>
     withDividedDecisions(withTopics(until(plan, 15 * S), { partitions: 24, replicas: 1, minInSync: 1 })),
   finalization: (plan) => withFinalization(plan.seed % 3 === 0 ? withTiers(plan) : withBalancer(until(plan, 25 * S))),
@@ -88,7 +90,10 @@ const OF_SCENARIOS: Partial<Record<ScenarioName, Variation>> = {
   }),
 }
 
-/** The seeds of the scenario `mixed` cycle through these; undefined is a random plan. Their number is odd, so that all lasting faults get their turn. */
+/**
+ * The scenarios that `mixed` cycles through; undefined stands for a random plan. The list has an odd length so that the
+ * seeds reach every kind of lasting fault.
+ */
 const MIXED: readonly (ScenarioName | undefined)[] = [
   ...Array.from({ length: 8 }, () => undefined),
   'interrupted-elections',
@@ -108,7 +113,10 @@ export function scenarioOfMixed(seed: number): ScenarioName | undefined {
   return MIXED[seed % MIXED.length]
 }
 
-/** Completes a plan. Each variation has random numbers of its own, so a new one leaves the rest of the plan as it is. */
+/**
+ * Applies the variations to a plan. Each uses its own random stream, so adding a variation does not change the rest of
+ * the plan.
+ */
 export function applyVariations(plan: Plan, scenario?: ScenarioName): Plan {
   if (scenario !== undefined) return OF_SCENARIOS[scenario]?.(plan) ?? plan
   const draw = new Draw(new SeededRandom(`variations/${plan.seed}`))
@@ -116,8 +124,8 @@ export function applyVariations(plan: Plan, scenario?: ScenarioName): Plan {
 }
 
 /**
- * Topics are created one after the other, before the faults begin. Disks are so slow that producers know a leader before it has its log, and links so slow
- * that they send several batches until the first response arrives.
+ * Creates topics one by one before the faults begin. Slow disks let producers find a leader before it has created its
+ * log. Slow links let them send several batches before the first response arrives.
  */
 function withNewTopics(plan: Plan): Plan {
   const first = plan.clients.topics[0] as TopicPlan
@@ -130,7 +138,10 @@ function withNewTopics(plan: Plan): Plan {
   }
 }
 
-/** About half of the appends count as large. Checkpoints are frequent, because a new or truncated log needs one before its appends skip the journal. */
+/**
+ * Makes about half of the appends large enough to skip the journal. Checkpoints are frequent, because a new or
+ * truncated log cannot skip the journal until it has had a checkpoint.
+ */
 function withLargeAppends(plan: Plan): Plan {
   const draw = new Draw(new SeededRandom(`large-appends/${plan.seed}`))
   const rates = { ...plan.clients.rates, thinkMeanUs: 40_000, batchRecords: 3, paddedPercent: 30, paddedBytes: 1_000 }
@@ -146,16 +157,16 @@ function withLargeAppends(plan: Plan): Plan {
   }
 }
 
-/** Clients only write and read, so that every move is an operator's. */
+/** Restricts clients to producing and consuming, so that only operators move partitions. */
 function withOperators(plan: Plan): Plan {
   const { topics } = withTopics(plan, { partitions: 3 }).clients
   const clients = { count: 2, topics, rates: { thinkMeanUs: 200_000, adminMeanUs: 0, groups: 0 } }
-  // With a small budget no response has room for the settings of several topics.
+  // Keep the default response budget: a small one could not hold the settings of several topics.
   const limits = { responseBudgetBytes: LIMIT_TABLE.responseBudgetBytes.value }
   return { ...until(plan, 25 * S), clients, limits, disk: FAULTLESS_DISK, hasOperators: true }
 }
 
-/** The balancer reacts within the length of a fault, so that it starts and cancels moves while nodes fail. */
+/** Enables a balancer that reacts quickly enough to start and cancel moves during a fault. */
 function withBalancer(plan: Plan): Plan {
   const draw = new Draw(new SeededRandom(`balancer/${plan.seed}`))
   const properties = {
@@ -169,7 +180,10 @@ function withBalancer(plan: Plan): Plan {
   return { ...plan, properties }
 }
 
-/** The disks simulate another operating system, which is case-insensitive. Nodes sync, so that the power can be cut. */
+/**
+ * Simulates another operating system's case-insensitive file system. Nodes use fsync, so that the plan can include
+ * power cuts.
+ */
 function onSystem(plan: Plan, system: NonNullable<Plan['system']>): Plan {
   const properties = { ...plan.properties, 'flush.mode': 'fsync' }
   return { ...withDrawnNames(until(plan, 25 * S)), properties, system, ignoresCase: true }

@@ -4,7 +4,7 @@ import { drawBusyDisks, MIB } from '../../workload/busy-disks/plan.ts'
 import { FAULTLESS_DISK, FAULTLESS_NETWORK } from '../plan/faultless.ts'
 import type { Plan } from '../plan/plan.ts'
 
-/** Returns a plan without faults and with the sizes of production, except that old records must come from the disk. */
+/** Returns a fault-free plan with production sizes, except that old records must be read from disk. */
 export function withBusyDisks({ seed, nodes }: Plan): Plan {
   const busyDisks = drawBusyDisks(new Draw(new SeededRandom(`busy-disks/${seed}`)), seed)
   return {
@@ -15,7 +15,7 @@ export function withBusyDisks({ seed, nodes }: Plan): Plan {
       'min.insync.replicas': '1',
       'log.dir.min.free.bytes': String(MIB),
       'log.segment.delete.delay.ms': '0',
-      // Compaction begins when a topic gets a ratio of its own.
+      // This default prevents compaction until a topic overrides the ratio.
       'log.cleaner.min.cleanable.ratio': '1',
       'log.cleaner.backoff.ms': '200',
     },

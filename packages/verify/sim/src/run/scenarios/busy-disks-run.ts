@@ -12,14 +12,17 @@ const SEND_INTERVAL_MS = 10
 const REPLAY_OFFSET_MS = 100
 /** The links have 10 Gbit/s, so that the disks are the bottleneck. */
 const FAST_LINKS = { delayMinUs: 50, delayMeanUs: 100, bytesPerUs: 1_250 }
-/** The p99 of the small producer may be as long as the disk takes for these bytes, plus these round trips to it. */
+/** The small producer's p99 latency limit, expressed as disk work: the time for these bytes and round trips. */
 const ALLOWED_LATENCY = { bytes: 4 * MIB, roundTrips: 6 }
-/** The jobs may take this for each neighbor. Compaction transfers 85 MiB, with a fifth of the disk beside a replay. */
+/**
+ * The time limit per competing job, expressed as disk work. Compaction transfers 85 MiB, and gets a fifth of the disk
+ * during a replay.
+ */
 const ALLOWED_DURATION = { bytes: 384 * MIB, roundTrips: 200 }
 
 /**
- * A small producer writes at a steady rate while its neighbors use the full speed of the same disks. Its latency must
- * stay low, and each neighbor must finish its job, although a replay is repeated until all have.
+ * A small producer writes steadily while other jobs (its neighbors) saturate the same disks. Its latency must stay low,
+ * and every job must finish, even though a replay keeps running until then.
  */
 export class BusyDisksRun implements ScenarioRun {
   private readonly plan: BusyDisksPlan
@@ -52,7 +55,7 @@ export class BusyDisksRun implements ScenarioRun {
     for (const [neighbor, job] of jobs) void process.run(() => this.work(neighbor, job))
     const unfinished = (): string | null => (jobs.size === 0 ? null : `not finished: ${[...jobs.keys()].join(', ')}`)
     await driver.waitUntil('no-job-starves', unfinished, plan.neighbors.length * this.diskTimeUs(ALLOWED_DURATION))
-    // What the jobs have left in the page cache must not delay the producer either.
+    // Measure a little longer, because flushing the jobs' dirty pages must not delay the producer either.
     const toUs = schedule.nowUs + S / 2
     await driver.drive(toUs + S / 2)
     this.checkLatency(fromUs, toUs)
@@ -61,12 +64,12 @@ export class BusyDisksRun implements ScenarioRun {
 
   private async prepare(): Promise<void> {
     const { plan, process } = this
-    // With two log directories, each gets one of the partitions.
+    // Use two partitions, so that a broker with two log directories has a partition in each.
     const assignments = [0, 1].map(() => [LEADER, FOLLOWER])
     const client = process.client()
     await client.admin.createTopic({ name: SMALL_TOPIC, assignments })
     for (const neighbor of plan.neighbors) this.jobs.set(neighbor, await PREPARE[neighbor](this.neighborDeps()))
-    // A checkpoint writes the prepared topics to the disks meanwhile.
+    // Wait for a checkpoint to flush the prepared topics to disk.
     await process.sleep(12_000)
     const { cluster, network, schedule } = this.deps
     network.faults = { ...network.faults, ...FAST_LINKS }
@@ -104,7 +107,7 @@ export class BusyDisksRun implements ScenarioRun {
     this.jobs.delete(neighbor)
     trace.add('programs', `${neighbor} took ${Math.round((schedule.nowUs - beganUs) / 1_000)} ms`)
     if (neighbor !== 'replay') return
-    // Two consumers overlap, so that the others cannot live on the pauses between two replays.
+    // Overlap two replays, so that the other jobs cannot get by on the pauses between them.
     const repeat = async (): Promise<void> => {
       while (this.jobs.size > 0) await job()
     }

@@ -16,7 +16,7 @@ export function withWrongClocks(basic: Plan): Plan {
   const { tiered } = plan
   const draw = new Draw(new SeededRandom(`clocks/${plan.seed}`))
   const ids = plan.nodes.map(({ id }) => id)
-  // A new cluster has no past to compare with, so only a minority may be wrong when it is bootstrapped.
+  // Skew only a minority of clocks at bootstrap, because a new cluster has no earlier time to compare with.
   const skewedNode = draw.pick(ids)
   const initialErrorMs = ids.length > 1 && draw.chance(70) ? drawLargeError(draw) : 0
   const restarted = draw.chance(50) ? ids : [draw.pick(ids)]

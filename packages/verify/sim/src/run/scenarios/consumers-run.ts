@@ -23,11 +23,19 @@ import type { RunCounts } from '../report.ts'
 import type { Trace } from '../trace.ts'
 
 const S = 1_000_000
-/** After the steps a stalled member may have to time out, and then a transaction and a rebalance. */
+/**
+ * How long the group gets to catch up: enough for a stalled member and its transaction to time out, plus a rebalance.
+ */
 const CATCH_UP_US = 45 * S
-/** Despite a blocker on other partitions, a record is handled within this time: a session, a rebalance, and some requests that time out. */
+/**
+ * The deadline for handling a record while other partitions are blocked. It allows for a session timeout, a rebalance
+ * and some request timeouts.
+ */
 const PROGRESS_US = 20 * S
-/** The backlog that a blocker holds up, from the second partition on. The records are many times the small values of `prefetchBytes`. */
+/**
+ * The backlog for each kind of blocker, starting at the second partition. It is many times larger than a small
+ * `prefetchBytes`.
+ */
 const OBSTRUCTED = {
   busy: { partitions: Number.POSITIVE_INFINITY, records: 300 },
   retried: { partitions: 2, records: 120 },
@@ -45,8 +53,10 @@ export interface ConsumersDeps {
 }
 
 /**
- * Runs a group of random consumer programs. First they misbehave and fail, following the steps of the plan, and then they must catch up. Next a blocker holds
- * up some partitions, and the others must make progress. A node may be faulty all that time. In the end everything is handled and committed.
+ * Runs a group of random consumer programs in three phases, possibly with one faulty node:
+ * 1. They misbehave and fail as planned, and must then catch up.
+ * 2. Some partitions are blocked, and the rest must make progress.
+ * 3. The blocker ends, and every record must be handled and committed.
  */
 export class ConsumersRun {
   /** How often rare situations arose. */
@@ -58,7 +68,7 @@ export class ConsumersRun {
   private readonly members: Member[] = []
   private incarnations = 0
   private fault: LastingFault | null = null
-  /** Until when processes that start may meet a fault. */
+  /** Processes that start before this time may encounter a fault. */
   private faultyUntilUs = 0
   private isOver = false
 
@@ -143,7 +153,7 @@ export class ConsumersRun {
     }
   }
 
-  /** Starts the process of a member, and another one whenever it exits. */
+  /** Starts a member's process, and restarts it whenever it exits. */
   private start(at: number, delayUs: number): void {
     const { plan, env, driver } = this.deps
     const own = plan.members[at] as MemberPlan
@@ -155,7 +165,9 @@ export class ConsumersRun {
     })
   }
 
-  /** Fills the partitions of the blocker. Then a new record of each other partition must be handled. */
+  /**
+   * Builds a backlog in the blocked partitions, then checks that every other partition still gets a new record handled.
+   */
   private async blockPartitions(): Promise<void> {
     const { plan } = this.deps
     const { writer, context } = this
@@ -173,7 +185,10 @@ export class ConsumersRun {
     await this.handled(isHealthy, PROGRESS_US)
   }
 
-  /** The group handles records that only the leader has. Then the blocker begins, the leader dies, and its follower comes back. */
+  /**
+   * Loses records that the group has already handled. Only the leader has them. After the blocker starts, the leader
+   * dies and its stale follower returns.
+   */
   private async loseRecords(log: Log, fault: NodeFault): Promise<void> {
     const { cluster } = this.deps
     const [, follower] = replicasOf(fault)
@@ -258,7 +273,7 @@ export class ConsumersRun {
     return this.deps.driver.waitUntil('partition-progress', why, limitUs)
   }
 
-  /** Lets the writer do something, and waits for it. */
+  /** Runs `work` in the writer's process, and waits for it. */
   private async write<T>(work: () => Promise<T>): Promise<T> {
     const { driver } = this.deps
     const results: T[] = []

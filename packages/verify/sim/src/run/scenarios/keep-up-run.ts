@@ -15,12 +15,15 @@ import type { ScenarioDeps, ScenarioRun } from './scenario-run.ts'
 
 const REQUEST_TIMEOUT_MS = 30_000
 const MAX_FIRST_RECORDS = 500
-/** The service gets this long after its first records to open its other connections and end its first transaction. */
+/**
+ * The warm-up after the service's first records, in which it opens its remaining connections and ends its first
+ * transaction.
+ */
 const WARM_UP_US = 1_500_000
-/** A batch of a backlog is as large as a fetch, as that of a bulk producer is with the default limits. */
+/** Makes each backlog batch as large as a fetch, like a bulk producer's batches under the default limits. */
 const BACKLOG_BATCH_RECORDS = 15
 
-/** Sends live records to a distant consumer, and checks that it handles each by the deadline of the model. */
+/** Sends live records to a consumer with network latency, and checks that it handles each by the model's deadline. */
 export class KeepUpRun implements ScenarioRun {
   private readonly plan: KeepUpPlan
   private readonly deps: ScenarioDeps
@@ -104,7 +107,10 @@ export class KeepUpRun implements ScenarioRun {
         })
   }
 
-  /** These records have no deadline: the service joins its group, and a queue doubles its fetches from one record. */
+  /**
+   * Sends warm-up records without a deadline. Meanwhile the service joins its group, and a queue ramps up its fetch
+   * size from one record.
+   */
   private async sendFirstRecords(producer: Producer): Promise<void> {
     const { partitions, recordsPerSecond } = this.plan
     const length = Math.min(recordsPerSecond, MAX_FIRST_RECORDS)
@@ -113,7 +119,7 @@ export class KeepUpRun implements ScenarioRun {
     await producer.sendAll(Array.from({ length }, (_, at) => ({ ...first, partition: at % partitions })))
   }
 
-  /** Sends the records that must hold back only themselves. */
+  /** Sends the records that cause the blockage, which must not delay any other record. */
   private async sendBlocker(producer: Producer): Promise<void> {
     const { situation, partitions, backlogPartitions } = this.plan
     const value = 'x'.repeat(BACKLOG.valueBytes)

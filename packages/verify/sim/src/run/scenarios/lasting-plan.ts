@@ -3,13 +3,13 @@ import { SeededRandom } from '@millrace/runtime'
 import { FAULTLESS_DISK, FAULTLESS_NETWORK } from '../plan/faultless.ts'
 import { type Plan, type LastingKind, type LastingPlan, NODE_FAULTS, LOG_FAULTS } from '../plan/plan.ts'
 
-/** Seeds cycle through these. */
+/** The fault cases that consecutive seeds cycle through. */
 const CASES: readonly Pick<LastingPlan, 'kind' | 'isActive'>[] = [
   ...NODE_FAULTS.flatMap((kind) => [true, false].map((isActive) => ({ kind, isActive }))),
   ...LOG_FAULTS.map((kind) => ({ kind, isActive: false })),
 ]
 
-/** A node does not use a disk again that has returned errors. */
+/** The faults whose repair needs a restart, because a running node never reuses a disk that has returned errors. */
 const NEEDS_RESTART: readonly LastingKind[] = ['syncs-fail', 'last-disk-fails']
 
 const CUTS_FROM_ALL: readonly LastingKind[] = ['cut-from-nodes', 'hears-no-node', 'reaches-no-node']
@@ -17,13 +17,16 @@ const CUTS_FROM_ALL: readonly LastingKind[] = ['cut-from-nodes', 'hears-no-node'
 /** The topic whose records are all checked. Each partition has three replicas and needs two, so one faulty node leaves enough. */
 export const ORDERS = { name: 'orders', partitions: 6, replicas: 3, minInSync: 2 } as const
 
-/** Every second isolation of a broker spares its link to the controller. Such a plan needs controllers that are not brokers. */
+/**
+ * Whether an isolated broker keeps its link to the controller, as it does in every second such seed. These plans need
+ * dedicated controllers.
+ */
 export function isControllerSpared(seed: number): boolean {
   const { kind, isActive } = CASES[seed % CASES.length] as LastingPlan
   return CUTS_FROM_ALL.includes(kind) && !isActive && Math.floor(seed / CASES.length) % 2 === 1
 }
 
-/** Turns a plan into one whose only fault is a lasting one. */
+/** Replaces a plan's faults with a single lasting fault. */
 export function withLastingFault(plan: Plan): Plan {
   const draw = new Draw(new SeededRandom(`lasting/${plan.seed}`))
   const { kind, isActive } = CASES[plan.seed % CASES.length] as LastingPlan
@@ -40,13 +43,13 @@ export function withLastingFault(plan: Plan): Plan {
     ...plan.properties,
     'flush.mode': 'fsync',
     'log.roll.ms': '604800000',
-    // Only topics with a ratio of their own are compacted.
+    // Compact only the topics that override the cleanable ratio.
     'log.cleaner.enable': 'true',
     'log.cleaner.min.cleanable.ratio': '1',
     'log.cleaner.backoff.ms': '2000',
     'metadata.log.max.record.bytes.between.snapshots': '1000',
     'leader.imbalance.check.interval.seconds': '3',
-    // A rebalance takes some writes of the coordinator, whose disk may be very slow.
+    // Leave time for the coordinator's writes during a rebalance, because its disk may be very slow.
     'group.consumer.session.timeout.ms': '5000',
     'offsets.topic.num.partitions': '3',
     'transaction.state.log.num.partitions': '3',

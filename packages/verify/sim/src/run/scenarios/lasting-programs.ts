@@ -31,12 +31,12 @@ export interface ProgramsDeps {
 }
 
 /**
- * Programs with the real client. One runs from before the fault until the end. In each round it must write and read every partition, and so must new
- * programs, which also use a group, a transaction and the controller.
+ * The real-client programs of a lasting fault run. In each round, a long-running program and newly started programs
+ * must write and read every partition. The new programs also use a group, a transaction and the controller.
  */
 export class LastingPrograms {
   private readonly deps: ProgramsDeps
-  /** What the programs have not achieved in this round, with the last error. */
+  /** The goals not yet achieved in this round, each with its last error. */
   private readonly open = new Map<string, string>()
   private readonly processes: ClientProcess[] = []
   /** The partitions of the compacted topic: one for each broker. */
@@ -65,7 +65,7 @@ export class LastingPrograms {
         ...PARTITIONS.map((partition) => this.order(producer, partition)),
         ...[DELETED_KEY, KEPT_KEY].map((key) => this.put(producer, key, 'first')),
       ])
-      // The internal topics exist from their first use on.
+      // Use a group and a transaction once, to create the internal topics.
       await Promise.all([this.join(client), this.transact(client)])
     })
   }
@@ -87,7 +87,7 @@ export class LastingPrograms {
       void forEver(PAUSE_MS, () =>
         Promise.all([this.put(producer, 'other', 'x'), producer.send({ topic: EXPIRING_TOPIC, value: 'x' })]),
       )
-      // Large enough for a snapshot every few seconds.
+      // The long client ID makes the metadata log grow enough for a snapshot every few seconds.
       const quota = () => ({ entity: { clientId: 'x'.repeat(400) }, quotas: { producer_byte_rate: ++this.count } })
       void forEver(PAUSE_MS, () => client.admin.quotas.alter([quota()]))
       if (isBusy) this.load(process, client.producer({ acks: 1, idempotent: false, lingerMs: 0, ...PRODUCER }))
@@ -96,7 +96,7 @@ export class LastingPrograms {
     })
   }
 
-  /** Begins a round, with new programs that know these brokers. */
+  /** Begins a round, starting new programs with these bootstrap brokers. */
   beginRound(bootstrap: readonly SimNode[]): void {
     this.round++
     for (const partition of PARTITIONS)
@@ -122,7 +122,7 @@ export class LastingPrograms {
     for (const process of this.processes) process.kill()
   }
 
-  /** Reads everything. The orders are checked with the history. */
+  /** Performs the final read. The history checker verifies the `orders` topic. */
   readAll(fail: (violation: Violation) => void): void {
     this.attempt('last reads', this.deps.brokers, async (client) => {
       await this.readOrders(client)
@@ -183,7 +183,7 @@ export class LastingPrograms {
     workload.begun(operation)
     sent.offset = (await producer.send({ ...topicPartition, value: sent.value })).offset
     operation.endedUs = env.schedule.nowUs
-    // A broker that detects a duplicate batch need not know its offset any more.
+    // The outcome stays unknown without an offset. A broker that detects a duplicate batch may no longer know it.
     if (sent.offset >= 0) operation.outcome = 'ok'
     workload.ended(operation)
     return sent.value
@@ -219,7 +219,10 @@ export class LastingPrograms {
     await producer.transaction((open) => open.send({ topic: EXPIRING_TOPIC, value: 'in a transaction' }))
   }
 
-  /** Retries the work until it succeeds, each time with a new client. So nothing that a client caches can be the cause of a failure. */
+  /**
+   * Retries the work until it succeeds. Each attempt uses a new client, so that stale client state cannot cause a
+   * failure.
+   */
   private attempt(goal: string, bootstrap: readonly SimNode[], work: (client: Client) => Promise<unknown>): void {
     const process = this.newProcess(`new-${this.processes.length}`, bootstrap)
     this.open.set(goal, '')

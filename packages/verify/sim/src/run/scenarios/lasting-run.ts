@@ -17,11 +17,11 @@ const S = 1_000_000
 /** The timeout for each step. It is six times the longest timeout of the nodes. */
 const BOUND_US = 60 * S
 /**
- * A broker whose link always returns within its session timeout is never fenced, and so keeps its partitions. They
- * make progress only while the link is up, which is a quarter of the time.
+ * The timeout with a flapping link. The broker reconnects within its session timeout, so it keeps its partitions. They
+ * progress only while the link is up, a quarter of the time.
  */
 const FLAPPING_BOUND_US = 4 * BOUND_US
-/** The fault has had its effect after this time, so what succeeds later is not luck. */
+/** How long the fault gets to take effect, so that later successes are not luck. */
 const ONSET_US = 2 * S
 
 export interface LastingDeps {
@@ -34,8 +34,10 @@ export interface LastingDeps {
 }
 
 /**
- * Makes one node faulty, and leaves it so. The others must serve clients, continue retention, compaction and snapshots, and then serve clients again,
- * because the cluster may have given work back to the faulty node. Only then is the node repaired. It must take its partitions back, and have their records.
+ * Keeps one node faulty for a long time. The other nodes must serve clients, and keep up retention, compaction and
+ * snapshots. Clients are then tested again, in case work has moved back to the faulty node.
+ *
+ * Finally the node is repaired, and must regain its partitions and their records.
  */
 export class LastingRun {
   private readonly deps: LastingDeps
@@ -51,7 +53,7 @@ export class LastingRun {
     this.programs = new LastingPrograms({ ...deps, brokers: this.brokers })
   }
 
-  /** Whether the fault is a reason for this node to stop itself. */
+  /** Whether the fault allows this node to stop itself. */
   mayEnd(node: SimNode): boolean {
     return this.fault?.mayEnd(node) === true
   }
@@ -65,7 +67,7 @@ export class LastingRun {
     trace.add('nemesis', `node ${fault.victim.id}: ${describeLasting(plan)}`)
     await this.act(() => fault.inject(), ONSET_US)
     await this.round('lasting-liveness', plan.isKnown ? all : others)
-    // The first pass after the deletion of a key keeps its tombstone, and the second one may remove it.
+    // Wait for two compaction passes: the first keeps a tombstone, and the second may remove it.
     for (let pass = 0; pass < 2; pass++) await this.wait('lasting-housekeeping', watchHousekeeping(fault.healthy))
     await this.round('lasting-liveness', plan.isKnown ? all : others)
     trace.add('nemesis', `node ${fault.victim.id} is repaired`)
@@ -77,7 +79,7 @@ export class LastingRun {
     await this.wait('final-reads-come-to-an-end', () => this.programs.missing)
   }
 
-  /** Writes the first records, and chooses the node. */
+  /** Writes the first records, and picks the node to make faulty. */
   private async prepare(): Promise<LastingFault> {
     const { plan, env, cluster, driver } = this.deps
     await this.wait('liveness', () => this.unbalanced())
@@ -140,7 +142,7 @@ export class LastingRun {
     return this.deps.driver.waitUntil(invariant, why, isFlapping ? FLAPPING_BOUND_US : BOUND_US)
   }
 
-  /** The fault, and what the controller knows. */
+  /** Describes the fault and the controller's view of the cluster. */
   private describe(): string {
     const active = this.active()
     const partitions = active?.running?.controller?.image.topicByName(ORDERS.name)?.partitions ?? []

@@ -2,7 +2,7 @@ import { Draw } from '@millrace/base'
 import { SeededRandom } from '@millrace/runtime'
 import { drawName } from '../faults/file-names.ts'
 
-/** The ways in which a migration can lose records. Each of the last four may come with the other three. */
+/** The ways in which a migration can lose records. The last four can be combined with each other. */
 const HAZARDS = [
   'source is replaced',
   'producers have the same ids',
@@ -13,7 +13,7 @@ const HAZARDS = [
   'copy is slow',
 ] as const
 
-/** What a source does by itself while it is copied. Each of the first three may come with the other two. */
+/** Things that happen at the source during mirroring. The first three can be combined with each other. */
 const SOURCE_BEHAVIORS = [
   'replicas compact separately',
   'markers are deleted',
@@ -26,7 +26,7 @@ export type SourceBehavior = (typeof SOURCE_BEHAVIORS)[number]
 export type Hazard = (typeof HAZARDS)[number] | SourceBehavior
 
 const IN_TURN: readonly Hazard[] = [...HAZARDS, ...SOURCE_BEHAVIORS]
-/** Leaves room for a prefix. */
+/** The longest generated topic name, which leaves room for a prefix. */
 const MAX_NAME_LENGTH = 120
 
 /** What the migration of a seed tests. */
@@ -62,13 +62,13 @@ export function isSourceBehavior(trap: Hazard): trap is SourceBehavior {
   return SOURCE_BEHAVIORS.some((habit) => habit === trap)
 }
 
-/** The topics of a migration whose replicas compact their logs, so that these differ. */
+/** Returns the migration's compacted topics, whose replicas' logs may differ. */
 export function compactedMigrationTopics({ seed, isMoving }: Run): readonly string[] {
   const { source, copy, isCompacted } = drawMigrationPlan(seed)
   return isMoving === true && isCompacted ? [source, copy] : []
 }
 
-/** A migration under a quota takes longer after the last fault than other clients may. */
+/** Extends the clients' deadline after the last fault for migrations, which can be slow under a quota. */
 export function clientsEndUs({ isMoving }: Run): number | undefined {
   return isMoving === true ? 500_000_000 : undefined
 }

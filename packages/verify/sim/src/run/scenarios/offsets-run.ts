@@ -10,12 +10,13 @@ import type { ScenarioDeps, ScenarioRun } from './scenario-run.ts'
 
 const S = 1_000_000
 const ROUNDS = 12
-/** Longer than a broker keeps a request, so that no abandoned one overtakes the next. */
+/** Longer than a broker holds a request, so that an abandoned request cannot take effect after the next request. */
 const REQUEST_TIMEOUT_MS = 60_000
 
 /**
- * Commits offsets in rounds, and checks them after each. Coordinators are killed at the moment of a response, when their followers may not know yet
- * that the write is committed. Random faults seldom hit that moment, and the next commit hides what was lost.
+ * Commits offsets in rounds, and checks them after each round. Kills coordinators just as they respond, when followers
+ * may not yet know that the write is committed. Random faults rarely hit that moment, and the next commit would hide
+ * the loss.
  */
 export class OffsetsRun implements ScenarioRun {
   private readonly deps: ScenarioDeps
@@ -57,7 +58,7 @@ export class OffsetsRun implements ScenarioRun {
     const fault = draw.weighted({ none: 30, kill: 35, 'kill-all': 15, isolate: 20 })
     for (const { id } of this.deps.cluster.nodes)
       if (fault === 'kill-all' || (fault === 'kill' && hostOf(id) === host)) this.kill(id)
-    // The isolated coordinator appends the commit, and must truncate it later, behind the records of open transactions.
+    // The isolated coordinator appends this commit after the records of open transactions, and must truncate it later.
     if (fault === 'isolate') await Promise.all([this.isolate(host), committer.commitDirectly()])
     await committer.check()
   }

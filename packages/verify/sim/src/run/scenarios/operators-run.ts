@@ -12,7 +12,7 @@ import { asViolation } from '../cluster/exits.ts'
 import type { Plan, TopicPlan } from '../plan/plan.ts'
 
 const S = 1_000_000
-/** With any other error a command has a bug, or has violated an invariant. */
+/** The errors that a command may fail with. Any other error is a bug or an invariant violation. */
 const FAILURES = [MillraceError, BatchError, ConnectionError, KafkaError, TimeoutError]
 const WEIGHTS: Record<Command, number> = { drain: 6, reassign: 8, balance: 2, cancel: 3, cordon: 1, uncordon: 3 }
 
@@ -40,7 +40,8 @@ export class OperatorsRun implements ScenarioRun {
       brokers: nodes.map(({ id }) => id),
       topics: clients.topics,
       checks,
-      // A move ends only if its throttle exceeds the rate of writes, and the last balance moves many partitions at once.
+      // Raise the throttle for the final balance, which moves many partitions at once. A move ends only if it outpaces
+      // the writes.
       lowRate: () => (this.hasEnded ? 100_000 : 20_000),
       trace: (who, text) => trace.add(who, text),
     }

@@ -9,12 +9,12 @@ const S = 1_000_000
 const HORIZON_US = 22 * S
 const BOUND_US = 120 * S
 /**
- * A state write takes up to 4 s on a crawling disk, and a fetch can wait for two. Locks and timeouts must be longer than that, as their
- * defaults are, and the work takes longer.
+ * Longer timeouts for a very slow disk, where a state write takes up to 4 s and a fetch can wait for two writes. The
+ * production defaults also exceed that.
  */
 const FOR_CRAWLING_DISK = { lockMs: 15_000, requestTimeoutMs: 15_000, boundUs: 600 * S }
 
-/** Every fourth seed has a lasting fault. They cycle through the kinds. */
+/** Gives every fourth seed a lasting fault, cycling through the kinds. */
 export function lastingKindForSeed(seed: number): LastingKind | null {
   return seed % 4 === 0 ? (NODE_FAULTS[(seed / 4) % NODE_FAULTS.length] as LastingKind) : null
 }
@@ -34,18 +34,21 @@ export function withQueues(plan: Plan): Plan {
     clients: queues.workers.map(({ name }) => name),
     fromUs: 4 * S,
     toUs: HORIZON_US - 2 * S,
-    // Damage can cost records without anybody noticing, and the checks need every record.
+    // Exclude disk damage, which can silently lose records that the checks need.
     without: ['damage'],
   })
   return { ...calm, horizonUs: HORIZON_US, acts: acts.filter(({ atUs }) => atUs < HORIZON_US) }
 }
 
-/** A share group whose members often acknowledge records that others hold by then, and whose nodes lose their power as they confirm an accept. */
+/**
+ * Provokes share group races: members acknowledge records that others now hold, and nodes lose power as they confirm an
+ * accept.
+ */
 export function withQueueRaces(plan: Plan): Plan {
   const usual = drawQueues(new Draw(new SeededRandom(`queue-races/${plan.seed}`)))
   const queues: QueuesRunPlan = {
     ...usual,
-    // `client.queue` renews its locks.
+    // Use only raw protocol workers. `client.queue` renews its locks, so they would not expire.
     workers: usual.workers.map((worker) => ({ ...worker, kind: 'wire' })),
     steps: usual.steps.map((step, at) => ({ ...step, do: at % 4 === 3 ? 'power-cut' : 'disconnect' })),
     lockMs: 1_000,
@@ -56,7 +59,7 @@ export function withQueueRaces(plan: Plan): Plan {
   return { ...plan, queues, properties: { ...plan.properties, ...buildProperties(plan, queues) } }
 }
 
-/** The topics whose replicas compact their logs. The state of the group is compacted if any of its topics is. */
+/** Returns the compacted topics. These include the share group's state topic if any job topic is compacted. */
 export function compactedQueueTopics(plan: QueuesPlan | undefined): readonly string[] {
   const names = plan?.topics.filter(({ isCompacted }) => isCompacted).map(({ name }) => name) ?? []
   return names.length === 0 ? [] : [...names, SHARE_STATE_TOPIC]

@@ -38,8 +38,8 @@ export interface QueuesDeps {
 }
 
 /**
- * Runs a share group. While nodes fail, or one stays faulty, jobs are written and the steps of the plan disturb the workers, the topics and the group. Then the
- * group must finish every record. After a lasting fault it must do so before and after the repair.
+ * Runs a share group under node faults, while the plan's steps disturb its workers, topics and offsets. The group must
+ * then finish every record. With a lasting fault, it must do so both before and after the repair.
  */
 export class QueuesRun {
   /** How often rare situations arose. */
@@ -95,7 +95,7 @@ export class QueuesRun {
     return { acked, valuesRead: this.model.deliveries }
   }
 
-  /** A process of a node starts. Give it the returned world. */
+  /** Call when a node's process starts, and give it the returned world. */
   spawned(node: SimNode, incarnation: Incarnation, world: World): World {
     const termOf = ({ topicId, partition }: JobLog): string => {
       const known = node.running?.broker?.context.image.topics.get(topicId)?.partitions[partition]
@@ -104,12 +104,15 @@ export class QueuesRun {
     return { ...world, streams: tapStreams(world.streams, incarnation, this.model.createWatcher(node.id, termOf)) }
   }
 
-  /** After a long pause a broker cannot know whether it still leads. It gives up its locks, as at a leader change. */
+  /**
+   * Counts long pauses from a node's log. After a pause, a broker cannot know whether it still leads, so it drops its
+   * locks as in a leader change.
+   */
   line(node: SimNode, text: string): void {
     if (text.startsWith('this node was paused: not serving')) this.pauses.set(node, (this.pauses.get(node) ?? 0) + 1)
   }
 
-  /** Whether a lasting fault is a reason for this node to stop itself. */
+  /** Whether a lasting fault allows this node to stop itself. */
   mayEnd(node: SimNode): boolean {
     return this.fault?.mayEnd(node) === true
   }
@@ -133,7 +136,6 @@ export class QueuesRun {
     driver.after(0, () => this.process.kill())
   }
 
-  /** The part of the program in which things go wrong. */
   private async runFaultPhase(): Promise<void> {
     const { plan } = this.deps
     const { writer, model, draw } = this
@@ -163,7 +165,7 @@ export class QueuesRun {
     }
   }
 
-  /** Reads the start offsets for the rest of the run. */
+  /** Polls the group's start offsets for the rest of the run. */
   private async watch(): Promise<void> {
     for (;;) {
       const { period } = this.model
@@ -182,7 +184,7 @@ export class QueuesRun {
     this.missing = () => `the step ${what} does not complete`
     if (what === 'power-cut') return this.cutPowerAtNextAccept()
     if (what === 'delete-records') return this.writer.deleteRecords(topic)
-    // A new partition needs all its brokers.
+    // Skip adding a partition during a lasting fault, because a new partition needs all its brokers.
     if (what === 'add-partition') return this.fault === null ? this.writer.addPartition(topic) : undefined
     if (what === 'reset-offsets' || what === 'delete-offsets' || what === 'delete-group') return this.reset(what)
     this.workers.disturb(workers[on % workers.length] as WorkerPlan, what)
@@ -242,7 +244,7 @@ export class QueuesRun {
     driver.after(0, () => fault.inject())
   }
 
-  /** A broker that does not know the settings yet would rightly use the defaults. */
+  /** Whether all brokers have the group's settings. Until then, a broker may legitimately use the defaults. */
   private isConfigured(): boolean {
     const { nodes } = this.deps.cluster
     const images = [activeController(nodes)?.image, ...nodes.map(({ running }) => running?.broker?.context.image)]
@@ -260,7 +262,7 @@ export class QueuesRun {
     this.process.run(work).then(() => (this.missing = null), failed)
   }
 
-  /** Waits for the end of `work`, or of what runs already. */
+  /** Starts `work`, if given, and waits for the running work to end. */
   private waitFor(work?: () => Promise<void>): Promise<void> {
     if (work !== undefined) this.launch(work)
     return this.deps.driver.waitUntil('queue-progress', () => this.missing?.() ?? null, this.deps.plan.boundUs)

@@ -14,7 +14,7 @@ export const LITTLE = {
   crashMeanUs: 0,
   pauseMeanUs: 0,
   groups: 0,
-  // The members must find every record.
+  // Delete no records, because the group members must find them all.
   deletingPercent: 0,
 }
 
@@ -31,12 +31,12 @@ export function withPrograms(plan: Plan): Plan {
     ...plan,
     horizonUs,
     acts: plan.acts.filter(({ atUs }) => atUs < horizonUs - 2 * S),
-    // Everything that was acknowledged must be found again.
+    // Use durable settings, because the checks require every acknowledged record.
     properties: {
       ...plan.properties,
       'flush.mode': 'fsync',
       'log.cleaner.enable': 'false',
-      // Brokers reject some batches, which the client then splits.
+      // A small limit makes brokers reject some batches, which the client must then split.
       'message.max.bytes': draw.pick(['1048588', '1048588', '4000']),
     },
     clients: {
@@ -51,7 +51,7 @@ export function withPrograms(plan: Plan): Plan {
   }
 }
 
-/** Turns a plan into one of random consumer programs. The nodes do as little as they can, so that a run is short. */
+/** Builds a plan of random consumer programs. The nodes do minimal work, to keep runs short. */
 export function withConsumers(
   { seed, nodes, properties }: Plan,
   drawGroup: typeof drawConsumers = drawConsumers,
@@ -94,18 +94,20 @@ export function withConsumers(
   }
 }
 
-/** Turns a plan into one in which the cluster copies a topic of its own. Everything that was acknowledged must be found in the copy. */
+/**
+ * Builds a plan in which the cluster mirrors one of its own topics. Every acknowledged record must reach the mirror.
+ */
 export function withMigration(plan: Plan): Plan {
   return {
     ...plan,
     ...(losesElection(plan.seed) ? uncleanElection(brokerIds(plan)) : {}),
     isMoving: true,
-    // With a small budget no response has room for the settings of two topics.
+    // Keep the production budget. With a small budget, no response could hold the settings of two topics.
     limits: { responseBudgetBytes: LIMIT_TABLE.responseBudgetBytes.value },
     properties: {
       ...plan.properties,
       'flush.mode': 'fsync',
-      // Only topics with a ratio of their own are compacted: the checkers expect that other logs keep what was written.
+      // Compact only topics that override the cleanable ratio. The checkers expect other logs to keep every record.
       'log.cleaner.enable': 'true',
       'log.cleaner.min.cleanable.ratio': '1',
       'log.cleaner.backoff.ms': '700',
@@ -124,7 +126,10 @@ export function brokerIds({ nodes }: Plan): readonly number[] {
   return nodes.filter(({ broker }) => broker).map(({ id }) => id)
 }
 
-/** The second broker is away for so long that the first one continues alone, and comes back when that one has just died. */
+/**
+ * Forces an unclean election: the second broker is down until it leaves the ISR, and returns just after the first
+ * broker dies.
+ */
 function uncleanElection([first = 0, second = 0]: readonly number[]): Pick<Plan, 'acts' | 'horizonUs' | 'lost'> {
   const acts = [
     { kind: 'kill', nodes: [second], atUs: 10 * S, forUs: 16 * S },

@@ -7,7 +7,7 @@ import type { Plan } from '../plan/plan.ts'
 const S = 1_000_000
 const RESTORE_US = 10 * S
 
-/** Lets the backups of a plan be made file by file, while their nodes run. */
+/** Makes a plan's backups copy files one by one while their nodes are running. */
 export function withSlowBackups(plan: Plan): Plan {
   const draw = new Draw(new SeededRandom(`backups/${plan.seed}`))
   const slow = (action: Action): Action =>
@@ -17,7 +17,7 @@ export function withSlowBackups(plan: Plan): Plan {
   return { ...plan, acts: plan.acts.map(slow) }
 }
 
-/** Turns a plan into one whose only fault is that nodes are restored from such backups. */
+/** Builds a plan whose only faults are restores from file-by-file backups. */
 export function withRestores(plan: Plan): Plan {
   const draw = new Draw(new SeededRandom(`restores/${plan.seed}`))
   const brokers = plan.nodes.filter(({ controller }) => !controller).map(({ id }) => id)
@@ -41,11 +41,12 @@ export function withRestores(plan: Plan): Plan {
   })
 }
 
-/** All brokers go down. One keeps its disk, and they start in any order. */
+/** Stops all brokers, restores all but one from backups, and restarts them in random order. */
 function allButOne(draw: Draw, brokers: readonly number[]): Action[] {
   const intact = draw.pick(brokers)
   const others = brokers.filter((id) => id !== intact)
-  // The controller notices a power cut late. So the intact broker leaves the ISR first, and no replica is known to be complete after the restores.
+  // The controller is slow to notice a power cut, so the intact broker leaves the ISR first. After the restores, no
+  // replica is then known to be complete.
   const cut: Action[] = draw.chance(75)
     ? [{ kind: 'power-cut', atUs: RESTORE_US - 1, forUs: S / 2, nodes: others }]
     : []
@@ -57,13 +58,15 @@ function allButOne(draw: Draw, brokers: readonly number[]): Action[] {
   ]
 }
 
-/** A cluster of three has grown from one controller, whose backup is from the time when it was alone. */
+/** Grows a cluster from one controller to three, then restores the first from a backup taken while it was alone. */
 function firstController(draw: Draw): Pick<Plan, 'acts' | 'initialVoters'> {
   const alone: Action = { kind: 'kill', atUs: 0, forUs: 5 * S, nodes: [2, 3] }
   return { initialVoters: [1], acts: [alone, restart(1, 1), { ...restore(draw, 1), ageUs: RESTORE_US - S }] }
 }
 
-/** A node that shuts down cleanly increments its directory stamps. Only then can the controller detect that a backup is older. */
+/**
+ * Restarts a node cleanly to increment its directory generations. Only then can the controller detect an older backup.
+ */
 function restart(node: number, turn: number): Action {
   return { kind: 'stop', atUs: 5 * S + turn * 1_500_000, forUs: S / 5, node }
 }

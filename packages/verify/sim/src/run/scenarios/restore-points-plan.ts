@@ -17,12 +17,12 @@ export function withRestorePoints(plan: Plan): Plan {
   const isMistake = draw.chance(25)
   const nodes = plan.nodes.map(({ id }) => id)
   const replicas = Math.min(3, plan.nodes.filter(({ broker }) => broker).length)
-  // These may lose acknowledged records, or make brokers reject them.
+  // Exclude faults that can lose acknowledged records, or make brokers reject records.
   const without = ['damage', 'restore', 'clock-jump'] as const
   const acts = drawFaultSequence(draw, { nodes, clients: ['applications'], fromUs: 4 * S, toUs: HORIZON_US, without })
   return {
     ...plan,
-    // Only a fast cluster commits several steps while a cut is taken.
+    // Half of the runs use a fast cluster, which can commit several steps while a restore point is being taken.
     ...(draw.chance(50) && { network: FAULTLESS_NETWORK, disk: FAULTLESS_DISK }),
     restores: {
       bucket: drawBucket(draw),
@@ -57,7 +57,8 @@ export function withUndeletes(plan: Plan): Plan {
   const { restores: _, ...base } = withRestorePoints(plan)
   const draw = new Draw(new SeededRandom(`undeletes/${plan.seed}`))
   const topic = draw.pick(['plain', 'tiered', 'copies', ...STEP_TOPICS])
-  // Consumers have to be stopped before a new topic with the name is replaced, and these keep running.
+  // Never reuse the name of a topic that groups read. The undelete would require stopping their consumers, which keep
+  // running here.
   const hasGroups = GROUP_TOPICS.includes(topic)
   const accidents = Array.from({ length: draw.between(1, 2) }, (): Accident => ({
     isSafe: topic === 'copies' || draw.chance(50),
@@ -68,7 +69,7 @@ export function withUndeletes(plan: Plan): Plan {
   const settings = {
     'backup.retention.ms': '3600000',
     'backup.interval.ms': String(draw.pick([2_500, 60_000])),
-    // The tiered and the compacted topic roll their segments by settings of their own.
+    // This does not affect the tiered and compacted topics, which have their own roll settings.
     'log.roll.ms': String(draw.pick([5_000, 604_800_000])),
   }
   return {

@@ -24,11 +24,11 @@ interface Backup {
   readonly after: Acknowledged
 }
 
-/** What is left of a cluster. */
+/** The bucket and backup that survive the loss of a cluster. */
 interface LostCluster {
   readonly objects: ReadonlyMap<string, Uint8Array>
   readonly backup: Backup
-  /** Whether exactly that point is restored, instead of the newest one. */
+  /** Whether to restore exactly `backup`, instead of the newest restore point. */
   readonly isExact: boolean
 }
 
@@ -40,8 +40,9 @@ interface Clients {
 }
 
 /**
- * A cluster takes restore points while it and its bucket fail. New machines get the bucket as it was at a random moment, and are restored while they
- * fail too. They must have one consistent cut, and the applications must continue from it.
+ * A cluster takes restore points under node and bucket faults. A new cluster is then restored, also under faults, from
+ * the bucket as it was at a random moment. The restored state must be consistent, and the applications must continue
+ * from it.
  */
 export class RestoresRun implements ScenarioRun {
   readonly hasOperator = true
@@ -83,7 +84,10 @@ export class RestoresRun implements ScenarioRun {
     for (const interruptions of this.restores.interruptions) remains = await this.restore(remains, interruptions)
   }
 
-  /** The bucket is copied at the loss, so the cluster itself can go on to the checks at the end of the run. */
+  /**
+   * Simulates the loss of a cluster by copying its bucket. The cluster keeps running, so that the final checks can use
+   * it.
+   */
   private async runUntilLoss(clients: Clients, bucket: SimBucket, lossUs: number): Promise<LostCluster> {
     const { operator, applications, process } = clients
     const { draw, ledger, deps } = this
@@ -110,7 +114,7 @@ export class RestoresRun implements ScenarioRun {
     return { objects: new Map(this.bucket.objects), backup, isExact: true }
   }
 
-  /** Restores a new cluster, runs the applications on it, and returns what is left of that one. */
+  /** Restores a new cluster, runs the applications on it, and returns what survives its loss in turn. */
   private async restore({ objects, backup, isExact }: LostCluster, interruptions: number): Promise<LostCluster> {
     const { deps, draw } = this
     const { driver, schedule } = deps
@@ -146,7 +150,7 @@ export class RestoresRun implements ScenarioRun {
     clients.process.kill()
   }
 
-  /** Returns the number of steps in the cluster. */
+  /** Checks a cluster's content, and returns the number of application steps that it contains. */
   private async check(clients: Clients, required: Acknowledged): Promise<number> {
     const content = await this.complete('restored-is-readable', clients, () => clients.operator.read())
     this.ledger.rewindTo(content, required)

@@ -17,13 +17,13 @@ import { TieredRun } from './tiered-run.ts'
 export interface ScenarioRun {
   /** Called when the faults of the plan have ended. */
   run(): Promise<void>
-  /** A process of a node starts. It gets the returned world. */
+  /** Called when a node's process starts. The process uses the returned world. */
   spawned?(node: SimNode, incarnation: Incarnation, world: World): World
-  /** A node has logged this line. */
+  /** Called for each line that a node logs. */
   line?(node: SimNode, text: string): void
-  /** Whether a fault of the scenario is a reason for this node to stop itself. */
+  /** Whether a fault of the scenario allows this node to stop itself. */
   mayEnd?(node: SimNode): boolean
-  /** Whether the operator repairs what the faults of the plan have left, such as offline directories, while `run` runs. */
+  /** Whether the operator repairs leftover damage, such as offline directories, during `run`. */
   readonly hasOperator?: boolean
   readonly paths?: Readonly<Record<string, number>>
   readonly counts?: Partial<RunCounts>

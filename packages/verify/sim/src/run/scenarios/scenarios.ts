@@ -5,7 +5,10 @@ import { drawCorrection, drawLargeError } from '../faults/wrong-clocks.ts'
 
 const S = 1_000_000
 
-/** A sequence of faults that has broken other systems, with random times and nodes. Without a name any of them. */
+/**
+ * Draws a fault sequence that has broken other systems, with random times and nodes. Picks a random scenario if `name`
+ * is omitted.
+ */
 export function drawScenario(draw: Draw, nodes: readonly number[], atUs: number, name?: ScenarioName): Action[] {
   return (name === undefined ? draw.pick(Object.values(FAULTS)) : SCENARIOS[name])(draw, nodes, atUs)
 }
@@ -37,7 +40,10 @@ function powerCutOfAll(draw: Draw, nodes: readonly number[], atUs: number): Acti
   return draw.chance(50) ? [once] : [once, { ...once, atUs: atUs + once.forUs + draw.between(0, 2 * S) }]
 }
 
-/** One node is paused while records are written. Then another one loses its power, the rest is paused, and the first two must continue alone. This lost data in NATS. */
+/**
+ * One node is paused during writes. A second loses power, the rest are paused, and the first two must continue alone.
+ * This sequence lost data in NATS.
+ */
 function pausesInTurn(draw: Draw, nodes: readonly number[], atUs: number): Action[] {
   const first = draw.pick(nodes)
   const others = nodes.filter((node) => node !== first)
@@ -76,7 +82,10 @@ function crashLoop(draw: Draw, nodes: readonly number[], atUs: number): Action[]
   }))
 }
 
-/** One node after the other is separated from the rest but not from the clients, faster than elections end. Old leaders come back with uncommitted entries (figure 8 of the Raft paper). */
+/**
+ * Isolates the nodes in turn from their peers, but not from clients, faster than elections complete. Old leaders return
+ * with uncommitted entries (figure 8 of the Raft paper).
+ */
 function isolatedLeaders(draw: Draw, nodes: readonly number[], atUs: number): Action[] {
   const hosts = nodes.map(hostOf)
   const gapUs = draw.pick([S, 2 * S, 4 * S])
@@ -136,7 +145,7 @@ function wrongClock(draw: Draw, nodes: readonly number[], atUs: number): Action[
   return [jump, ...(draw.chance(70) ? [restart] : []), drawCorrection(draw, jump)]
 }
 
-/** Clients delete topics and create others with their names all the time (`BUSY_CLIENTS`), while disks are slow and controllers and coordinators move. */
+/** Clients constantly delete and recreate topics, while disks are slow and controllers and coordinators move. */
 function busyTopics(draw: Draw, nodes: readonly number[], atUs: number): Action[] {
   const slow = nodes.map((node): Action => {
     return { kind: 'slow-disk', atUs: atUs + draw.between(0, 6 * S), forUs: draw.between(S, 5 * S), node }
@@ -145,8 +154,8 @@ function busyTopics(draw: Draw, nodes: readonly number[], atUs: number): Action[
 }
 
 /**
- * Routine operations (`operations.ts`), while nodes fail now and then. The first controller, whose file was the first, is chosen often. Its disk may
- * be replaced right after the cluster was created.
+ * Routine operations (`operations.ts`) with occasional node failures. They favor the controller that bootstrapped the
+ * cluster, whose disk may be replaced right afterwards.
  */
 function operations(draw: Draw, nodes: readonly number[], atUs: number): Action[] {
   const anyNode = (): number => (draw.chance(35) ? (nodes[0] as number) : draw.pick(nodes))
@@ -166,7 +175,7 @@ function operations(draw: Draw, nodes: readonly number[], atUs: number): Action[
   return acts
 }
 
-/** Something that an operator does, with random details. */
+/** Draws a random operator action. */
 export function drawOperation(
   draw: Draw,
   nodes: readonly number[],
@@ -200,7 +209,7 @@ export function drawOperation(
   }
 }
 
-/** Faults of any kind that the real client notices, also on its way to the brokers. */
+/** Faults that the real client notices, including on its links to the brokers. */
 function realClients(draw: Draw, nodes: readonly number[], atUs: number): Action[] {
   const node = draw.pick(nodes)
   const forUs = draw.between(S, 8 * S)
@@ -222,12 +231,12 @@ function realClients(draw: Draw, nodes: readonly number[], atUs: number): Action
   }
 }
 
-/** Nodes start again, and look at what is in their log directories. */
+/** Restarts nodes, so that they scan their log directories. */
 function restarts(draw: Draw, nodes: readonly number[], atUs: number): Action[] {
   return draw.pick([rollingRestart, powerCutOfAll])(draw, nodes, atUs + 3 * S)
 }
 
-/** A node is down until it has left the ISR. When it comes back, another one goes. */
+/** A node stays down until it has left the ISR. When it returns, another node goes down. */
 function outagesInTurn(draw: Draw, nodes: readonly number[], atUs: number): Action[] {
   const first = draw.pick(nodes)
   const second = draw.pick(nodes.filter((node) => node !== first))
@@ -281,7 +290,7 @@ const FAULTS = {
   'wrong-clock': wrongClock,
 }
 
-/** Random plans have only `FAULTS`. */
+/** All scenarios by name. Random plans draw only from `FAULTS`. */
 const SCENARIOS = {
   ...FAULTS,
   'busy-topics': busyTopics,
@@ -300,7 +309,7 @@ const SCENARIOS = {
   disks: diskFaults,
   macos: powerCuts,
   windows: powerCuts,
-  // These have no sequence that is repeated: see `variations.ts`.
+  // These scenarios have no repeated fault sequence. `variations.ts` builds their plans.
   'restored-backups': none,
   'damaged-files': none,
   'lasting-fault': none,

@@ -10,7 +10,7 @@ import { drawLargeError } from '../faults/wrong-clocks.ts'
 const S = 1_000_000
 const FAULTS_FROM_US = 2 * S
 const HORIZON_US = 8 * S
-/** The faults of disks have scenarios of their own, and only one clock may be wrong. */
+/** The excluded faults: disk faults have their own scenarios, and only one clock may be wrong. */
 const WITHOUT = ['damage', 'restore', 'wipe', 'dead-directory', 'io-error', 'disk-full', 'clock-jump'] as const
 
 /** Turns a plan into one whose only clients schedule records. All clocks but one are exact, so the checks need no tolerance. */
@@ -29,7 +29,7 @@ export function withSchedules(plan: Plan): Plan {
     ...plan,
     nodes: plan.nodes.map((node) => ({ ...node, driftPpm: 0, wallOffsetMs: node.id === wrongNode ? initialMs : 0 })),
     disk: { ...FAULTLESS_DISK, delayMinUs, delayMeanUs },
-    // Only a fast cluster acknowledges a change within milliseconds of a due time.
+    // Most runs use a fast cluster, which can acknowledge a change within milliseconds of its due time.
     ...(draw.chance(60) && { network: FAULTLESS_NETWORK, disk: FAULTLESS_DISK }),
     properties: {
       ...plan.properties,
@@ -38,7 +38,7 @@ export function withSchedules(plan: Plan): Plan {
       'transaction.state.log.min.isr': String(minInSync),
     },
     clients: { count: 0, topics: [] },
-    // Compaction ends at the last checkpoint of the journal.
+    // Checkpoint the journal often, because compaction stops at the last checkpoint.
     limits: { journalQuietUs: S, journalCheckpointUs: 2 * S },
     schedules: {
       replicas: draw.chance(75) ? assigned : null,
@@ -53,7 +53,7 @@ export function withSchedules(plan: Plan): Plan {
   }
 }
 
-/** The clock is wrong from the start or from some moment, until it is corrected or the faults end. */
+/** Makes one clock wrong, from the start or a random moment until it is corrected or the faults end. */
 function drawWrongClock(
   draw: Draw,
   node: number,
@@ -61,7 +61,7 @@ function drawWrongClock(
 ): { readonly initialMs: number; readonly jumps: readonly Action[] } {
   if (draw.chance(20)) return { initialMs: 0, jumps: [] }
   const sizeMs = draw.chance(50) ? Math.abs(drawLargeError(draw)) : draw.pick([2_000, 20_000, 300_000])
-  // A single node has no other clock to compare with, so records are early if it is ahead.
+  // Never set a single node's clock ahead. With no other clock to compare with, it would deliver early.
   const byMs = nodeCount > 1 && draw.chance(65) ? sizeMs : -sizeMs
   const atUs = draw.chance(35) ? 0 : draw.between(S, 6 * S)
   const jump: Action = { kind: 'clock-jump', atUs, node, byMs }

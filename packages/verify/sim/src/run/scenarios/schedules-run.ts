@@ -24,15 +24,15 @@ import { errorStack } from '../cluster/exits.ts'
 import type { ScenarioDeps, ScenarioRun } from './scenario-run.ts'
 
 const EPOCH_MS = new SimClock({ nowUs: 0 }).wallMs()
-/** All records but the distant ones are due before this time. */
+/** Every record is due before this time, except those scheduled for the distant future. */
 const END_MS = EPOCH_MS + DISTANT_MS
-/** The time that a new leader gets to deliver what it wrongly considers to be waiting. */
+/** How long to watch a new leader, in case it delivers records that are no longer waiting. */
 const TAKEOVER_MS = 1_000
 const MAX_INFLATED_BYTES = 1 << 20
 
 /**
- * Programs schedule, replace and cancel records, while the nodes that deliver them fail. Each append to the target is compared with the true time at once.
- * The other invariants are checked after the faults, when the schedule topic has no record left that is due.
+ * Programs schedule, replace and cancel records while the delivering nodes fail. Each append to the target is checked
+ * immediately against the true time. The other invariants are checked after the faults, once nothing is due.
  */
 export class SchedulesRun implements ScenarioRun, PartitionObserver {
   readonly hasOperator = true
@@ -44,7 +44,7 @@ export class SchedulesRun implements ScenarioRun, PartitionObserver {
   private readonly operator: ScheduleOperator
   private readonly programs: SchedulingPrograms
   private readonly working: Promise<unknown>
-  /** Those that have not happened yet, in the order of their times. */
+  /** The pending delivery faults, in time order. */
   private faults: readonly DeliveryFault[]
 
   constructor(plan: SchedulesPlan, deps: ScenarioDeps) {
@@ -96,7 +96,7 @@ export class SchedulesRun implements ScenarioRun, PartitionObserver {
     processes.programs.kill()
   }
 
-  // Called by the invariants of the cluster.
+  // `PartitionObserver` callbacks.
 
   decided(): void {}
 

@@ -67,7 +67,8 @@ export class StreamsRun implements ScenarioRun, Brokers {
 
   cutPower(forMs: number): void {
     for (const { id } of this.plan.nodes) this.deps.cluster.powerCut(id, forMs * 1_000)
-    // The simulated network has no TCP keepalive, which would end the wait of a JoinGroup request.
+    // Disconnect the clients afterwards. Without TCP keepalive in the simulated network, a JoinGroup request would wait
+    // forever.
     this.deps.driver.after(forMs * 1_000, () => this.site.disconnect())
   }
 
@@ -107,7 +108,7 @@ export class StreamsRun implements ScenarioRun, Brokers {
     site.errorsPer1000 = 0
     await episodes.write(2)
     await judge.checkResults()
-    // State from before a restore stays on a disk until its task runs there again.
+    // Ignore state from before a restore, which stays on a disk until its task runs there again.
     const isCurrent = ({ position }: State): boolean =>
       this.newSite === null || Object.values(position.restores ?? {}).some((count) => count > 0)
     for (const machine of machines) await judge.checkState(machine, isCurrent)

@@ -12,7 +12,7 @@ const HORIZON_US = 18 * S
 /** Most seeds have one of these besides their random faults, so that leaders change during uploads. */
 const FAILOVERS = ['rapid-failovers', 'isolated-leaders', 'power-cut-of-all', 'restored-replica'] as const
 
-/** Every fifth seed causes unclean elections. */
+/** Whether the seed causes unclean elections, as every fifth seed does. */
 export function electsUncleanly(seed: number): boolean {
   return seed % 5 === 0
 }
@@ -42,7 +42,10 @@ export function withTiers(plan: Plan): Plan & { readonly tiered: TieredPlan } {
   }
 }
 
-/** Leaders change all the time, on links so slow that the commit of an upload is often on its way meanwhile. No node fails. */
+/**
+ * Makes a tiered plan in which leaders change constantly, but no node fails. The links are so slow that the commit of
+ * an upload is often in flight during a leader change.
+ */
 export function withTierHandovers(plan: Plan): Plan {
   const usual = withTiers(plan)
   const steps = Array.from({ length: 24 }, (_, at) => ({ do: 'reassign', atUs: 6 * S + (at * S) / 2 }) as const)
@@ -56,7 +59,7 @@ export function withTierHandovers(plan: Plan): Plan {
   }
 }
 
-/** A leader must upload records while its follower is out of the ISR. */
+/** Fences brokers quickly, so that a leader uploads records while its follower is out of the ISR. */
 const QUICK_FENCING = {
   'broker.session.timeout.ms': '2000',
   'broker.heartbeat.interval.ms': '500',
@@ -69,7 +72,7 @@ function drawActions(draw: Draw, { seed, nodes }: Plan): Plan['acts'] {
     clients: ['writer', 'reader'],
     fromUs: 3 * S,
     toUs: HORIZON_US - 2 * S,
-    // The model learns the content of the committed log from the files of the replicas.
+    // Files must not be damaged, because the model reads the committed log from the replicas' files.
     without: ['damage'],
     scenario: electsUncleanly(seed) ? 'unclean-elections' : undefined,
   }
@@ -83,7 +86,7 @@ function drawActions(draw: Draw, { seed, nodes }: Plan): Plan['acts'] {
     .toSorted((a, b) => a.atUs - b.atUs)
 }
 
-/** After a large jump of its clock a broker holds retention back for longer than a run takes. */
+/** Whether the action is a large clock jump, after which a broker suspends retention for the rest of the run. */
 function delaysRetention(action: Action): boolean {
   return action.kind === 'clock-jump' && Math.abs(action.byMs) > 2_000
 }

@@ -21,7 +21,7 @@ import type { Trace } from '../trace.ts'
 
 const S = 1_000_000
 const CLOCK_TOLERANCE_MS = 60_000
-/** Brokers compare their clocks in whole milliseconds. */
+/** A tolerance for rounding, because brokers compare their clocks in whole milliseconds. */
 const ROUNDING_MS = 5
 const CACHE_POLL_US = 300_000
 
@@ -36,8 +36,9 @@ export interface TieredDeps {
 }
 
 /**
- * Runs a cluster with a bucket. While both fail, programs write, replay and change tiered topics. Then the uploads and deletions must catch up,
- * every record must be readable, and sweeps must leave only what the heads refer to.
+ * Runs a cluster with tiered storage. Programs write, replay and alter topics while faults hit the cluster and the
+ * bucket. Afterwards, uploads and deletions must catch up, every record must be readable, and sweeps must leave no
+ * unreferenced objects.
  */
 export class TieredRun {
   readonly hasOperator = true
@@ -101,14 +102,14 @@ export class TieredRun {
     return { ...this.checks.paths, ...Object.fromEntries(faults) }
   }
 
-  /** A process of a node starts. Give it the returned world. */
+  /** Called when a node's process starts. Returns the `World` that the process must use. */
   spawned(node: SimNode, incarnation: Incarnation, world: World): World {
     this.nodeOf.set(incarnation, node.id)
     this.caches.spawned(node)
     return { ...world, openObjectStore: () => this.bucket.store(incarnation) }
   }
 
-  /** Call it when the faults of the plan have ended. */
+  /** Runs the final phase. Call this after the plan's faults have ended. */
   async run(): Promise<void> {
     const { driver, cluster, invariants } = this.deps
     const { checks, readers } = this
@@ -129,13 +130,16 @@ export class TieredRun {
     driver.after(0, () => this.admin.process.kill())
   }
 
-  /** How far retention may lag: new brokers can start from the time of an initial node that is behind, and then distrust the true time for an hour. */
+  /**
+   * Returns how far retention may lag. A new broker can adopt the time of an initial node whose clock is behind, and
+   * then distrust the true time for an hour.
+   */
   private clockUncertaintyMs(): number {
     if (this.deps.initialNodes.every(({ wallOffsetMs }) => wallOffsetMs >= -CLOCK_TOLERANCE_MS)) return 0
     return Math.max(...this.brokers.map(({ running }) => running?.broker?.status().clock.uncertaintyMs ?? 0))
   }
 
-  /** The true time, or that of a broker whose clock is ahead by too little to be doubted. */
+  /** Returns the true time, or the time of a broker whose clock is ahead but still within the tolerance. */
   private latestTimeMs(): number {
     const trueMs = new SimClock(this.deps.env.schedule).wallMs()
     const times = this.brokers.map(({ machine }) => machine.clock.wallMs())
@@ -171,7 +175,10 @@ export class TieredRun {
     else this.checks.writing(key, node)
   }
 
-  /** Once the last late write has arrived and the older restore points have expired, each broker gets two sweeps for the objects that no head refers to. */
+  /**
+   * Lets each broker sweep unreferenced objects twice, after all delayed writes have arrived and the older restore
+   * points have expired.
+   */
   private async sweep(): Promise<void> {
     const { driver, env } = this.deps
     await driver.drive(Math.max(env.schedule.nowUs, this.bucket.settledUs))
@@ -221,7 +228,10 @@ export class TieredRun {
   }
 }
 
-/** Measures the chunk caches on the disks. A power cut can bring removed files back, and the next process must remove them before it adds one. */
+/**
+ * Measures the size of the chunk caches on disk. A power cut can bring deleted files back, and the restarted broker
+ * must remove them before it caches a new chunk.
+ */
 class CacheSizes {
   private readonly inherited = new Map<SimNode, ReadonlySet<string>>()
   private readonly measured: () => void

@@ -30,7 +30,7 @@ export class UndeletesRun implements ScenarioRun {
   private readonly bucket: SimBucket
   private readonly operator: SiteOperator
   private readonly applications: ClientProcess
-  /** What the operator is doing; null at the end. */
+  /** The operator's current step, or null once it has finished. */
   private step: string | null = 'creates the topics'
 
   constructor(plan: Plan, { bucket, topic, accidents }: UndeletesPlan, deps: ScenarioDeps) {
@@ -102,7 +102,7 @@ export class UndeletesRun implements ScenarioRun {
     this.begin(`prepares ${JSON.stringify(accident)}`)
     const at = await operator.backUp()
     const topicId = this.deps.invariants.image.topicByName(topic)?.id as string
-    // Groups without members get positions that are newer than the point.
+    // Give the groups without members offsets that are newer than the restore point.
     const idle = [
       [groups, group],
       [shareGroups, `${group}-queue`],
@@ -111,7 +111,7 @@ export class UndeletesRun implements ScenarioRun {
     for (const [calls, name] of idle)
       await operator.retry(() => calls.alterOffsets(name, [{ topic, partition: 0, offset }]))
     const absent = kill === 'before' ? this.draw.pick(this.brokers) : null
-    // Other faults can keep the commands from completing without this broker.
+    // Limit the downtime: combined with other faults, this broker's absence can block the commands.
     if (absent !== null) this.kill(absent, { withinUs: 0, forUs: (this.brokers.length > 1 ? 20 : 1) * S })
     await this.delete(accident)
     if (isSafe) saved = ledger.acknowledged
@@ -141,7 +141,7 @@ export class UndeletesRun implements ScenarioRun {
         forUs: 3 * S,
       })
     await operator.retry(async () => {
-      // The command that is repeated would also replace an attempt that has left the topic closed.
+      // Wait until a failed attempt has reopened the topic. An immediate retry would hide a topic that stays closed.
       if (topicClosure(this.deps.invariants.image, topic) !== null) throw new Error(`${topic} is still closed`)
       if (this.deps.invariants.image.topicByName(topic) === null) return
       if (!isSafe) return admin.deleteTopic(topic)
@@ -150,7 +150,10 @@ export class UndeletesRun implements ScenarioRun {
     })
   }
 
-  /** The new topic gets records of the running producers, an offset of the group, and perhaps a restore point. */
+  /**
+   * Reuses the deleted topic's name. The new topic receives records from the running producers, a committed offset and
+   * sometimes a restore point.
+   */
   private async reuseName(group: string, offset: number): Promise<void> {
     const { operator, topic, draw } = this
     this.begin(`creates another ${topic}`)
@@ -175,7 +178,7 @@ export class UndeletesRun implements ScenarioRun {
     assertInvariant(isTrue, 'report-is-true', () => JSON.stringify(report))
   }
 
-  /** The scheduler may still be behind, so a violation counts only if it lasts. */
+  /** Checks the invariants. The scheduler may still be catching up, so only a persistent violation counts. */
   private async check(): Promise<void> {
     const { operator, ledger, counts } = this
     for (let triesLeft = 15; ; triesLeft--) {

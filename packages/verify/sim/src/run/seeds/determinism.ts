@@ -3,7 +3,10 @@ import type { RunReport } from '../report.ts'
 
 type NextSeed = () => number | null
 
-/** Lets some seeds run twice, in different processes if there are several, and compares the digests. Also compares them with those in golden.json. */
+/**
+ * Runs some seeds twice, in different processes if possible, and compares their digests with each other and with
+ * golden.json.
+ */
 export class DeterminismCheck {
   private readonly repeat: number
   private readonly kept: ReadonlyMap<number, string>
@@ -13,7 +16,7 @@ export class DeterminismCheck {
   private different = 0
   private outdated = 0
 
-  /** The first `repeat` seeds run twice. golden.json has no digests of scenarios. */
+  /** The first `repeat` seeds run twice. Scenario runs are not compared with golden.json. */
   constructor(repeat: number, scenario?: string) {
     this.repeat = repeat
     this.kept = scenario === undefined ? readGoldenDigests() : new Map()
@@ -23,7 +26,7 @@ export class DeterminismCheck {
     return this.different + this.outdated === 0
   }
 
-  /** Adds the second runs to the seeds of `next`. */
+  /** Wraps `next` so that it also yields the repeated seeds. */
   withRepeated(next: NextSeed): NextSeed {
     let left = this.repeat
     return () => {

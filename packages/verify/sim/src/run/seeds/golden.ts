@@ -2,7 +2,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { runSeed } from '../run.ts'
 
 interface GoldenDigests {
-  /** The exact Node version that the digests were made with. Another version may schedule promises or sort differently. */
+  /** The exact Node version that produced the digests. Other versions may schedule promises or sort differently. */
   readonly node: string
   readonly digests: Readonly<Record<string, string>>
 }
@@ -36,7 +36,7 @@ export async function checkGolden(): Promise<boolean> {
   return good
 }
 
-/** Writes the digests that the code gives now to golden.json. */
+/** Regenerates the digests in golden.json. */
 export async function writeGolden(): Promise<boolean> {
   const digests: Record<string, string> = {}
   for (const seed of SEEDS) digests[seed] = (await runSeed(seed)).digest

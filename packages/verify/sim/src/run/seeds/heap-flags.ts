@@ -1,9 +1,12 @@
 // V8 flags for the processes that run seeds or tests. They trade memory for CPU time.
 
-/** A simulation allocates many objects that live for one event only. With more room for them the garbage collector runs less often. */
+/** A simulation allocates many short-lived objects, so a larger young generation saves garbage collections. */
 export const LARGE_YOUNG_GENERATION = ['--min-semi-space-size=64', '--max-semi-space-size=64']
 
-/** By default V8 collects the whole heap after every 64 MB of buffers, and again when it is idle. That takes up to a fifth of the CPU time. */
+/**
+ * Flags that reduce full garbage collections. By default, V8 runs one after every 64 MB of buffers and when idle, which
+ * costs up to a fifth of the CPU time.
+ */
 export const FEWER_FULL_COLLECTIONS = [
   '--external-memory-accounted-in-global-limit',
   '--initial-old-space-size=512',

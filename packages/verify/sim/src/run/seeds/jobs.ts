@@ -15,20 +15,20 @@ export interface RunKind {
   readonly scenario?: ScenarioName | undefined
 }
 
-/** The program of a worker process, and how long it may need for a seed. */
+/** The script of a worker process, and its time limits per seed. */
 export interface WorkerKind extends RunKind {
   readonly script: URL
-  /** A run hangs if the worker sends nothing for this time. */
+  /** A run counts as hung if the worker is silent for this long. */
   readonly hangMs: number
-  /** A run also hangs if it uses more processor time than this. The default is no limit. */
+  /** A run counts as hung if it uses more CPU time than this. Default: no limit. */
   readonly maxCpuMs?: number
   /** The edits of a planted bug. */
   readonly bug?: readonly Edit[] | undefined
 }
 
-/** On a busy machine a worker with a low priority can get no processor time for minutes. */
+/** The timeout is generous, because a low-priority worker on a busy machine can be starved for minutes. */
 const WORKER: WorkerKind = { script: new URL('worker.ts', import.meta.url), hangMs: 900_000 }
-/** Some planted bugs let a run continue forever, so a search must not wait long. */
+/** The CPU limit for a run with a planted bug, because some bugs make a run loop forever. */
 const PLANTED_CPU_MS = 60_000
 
 /** Worker processes that can serve several runs, and so compile the simulator only once. */
@@ -62,7 +62,7 @@ export async function runOneAfterAnother(
   return runInWorker({ ...WORKER, ...kind, ...(kind.bug !== undefined && { maxCpuMs: PLANTED_CPU_MS }) }, next, done)
 }
 
-/** Does the same with another worker program. */
+/** Like `runOneAfterAnother`, but with a custom worker script. */
 export async function runInWorker(
   kind: WorkerKind,
   next: () => number | null,
@@ -81,7 +81,7 @@ async function runSeeds(
   for (let seed = next(); seed !== null; seed = next()) done(await worker.run({ seed, scenario }))
 }
 
-/** A process that runs one seed at a time. It starts with the first one, and is replaced if it dies or hangs. */
+/** A process that runs one seed at a time. It starts on demand, and is replaced if it dies or hangs. */
 export class SeedWorker {
   private readonly kind: WorkerKind
   private child: ChildProcess | null = null
@@ -121,8 +121,8 @@ function startWorker({ script, bug }: WorkerKind): ChildProcess {
 type Answer = { readonly alive: true; readonly report: RunReport } | { readonly alive: false; readonly why: string }
 
 /**
- * Runs a seed in the worker. While events run, the worker sends the processor time that it has used every few seconds. A slow worker on a busy machine
- * therefore is not treated as hanging.
+ * Runs a seed in the worker. The worker reports its CPU time every few seconds, so that a slow worker is not mistaken
+ * for a hung worker.
  */
 function request(child: ChildProcess, job: Job, { hangMs, maxCpuMs = Infinity }: WorkerKind): Promise<Answer> {
   return new Promise((resolve) => {

@@ -13,7 +13,7 @@ export interface ManyOptions extends RunKind {
   /** No seed starts after this time; null for no limit. */
   readonly seconds: number | null
   readonly json?: boolean
-  /** Only seeds run whose plan has this text in its description. */
+  /** Runs only the seeds whose plan description contains this text. */
   readonly with?: string | undefined
   /** Whether each rare code path must be taken in some seed. */
   readonly probes?: boolean
@@ -24,7 +24,7 @@ export interface ManyOptions extends RunKind {
 /** If nothing was acknowledged in more than this percentage of the runs, the simulation tests too little. */
 const IDLE_PERCENT = 20
 
-/** The maximum number of consecutive plans that may lack the wanted text. */
+/** The search gives up after this many consecutive plans without the `--with` text. */
 const MAX_SKIPPED = 2_000
 
 /** Stops after this many failures. */

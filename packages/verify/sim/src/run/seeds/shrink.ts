@@ -6,8 +6,11 @@ import type { Plan } from '../plan/plan.ts'
 export type StillFails = (plan: Plan) => Promise<boolean>
 
 /**
- * Reduces a plan that violates an invariant: a shorter time, fewer kinds of faults, a network and a disk without faults, fewer small limits, fewer clients and
- * topics, fewer programs with fewer steps, then fewer faults (ddmin). A step is kept only if the same invariant is still violated. `atUs` is when it was violated.
+ * Minimizes a plan that violates an invariant at `atUs`. A reduction is kept only if the same invariant is still
+ * violated.
+ *
+ * It reduces, in order: the duration, the fault kinds, network and disk fault rates, small limits, clients and topics,
+ * programs and their steps, and single faults (ddmin).
  */
 export async function shrink(plan: Plan, atUs: number, stillFails: StillFails): Promise<Plan> {
   let best = plan
@@ -38,7 +41,9 @@ export async function shrink(plan: Plan, atUs: number, stillFails: StillFails): 
   return best
 }
 
-/** Removes the faults after the violation. The faults must end after the violation, because the phase without faults starts then. */
+/**
+ * Drops the faults after the violation. The fault phase ends just after it, so that recovery does not start too early.
+ */
 function until(plan: Plan, atUs: number): Plan {
   return {
     ...plan,
@@ -59,7 +64,7 @@ async function reduceClients(current: () => Plan, attempt: (plan: Plan) => Promi
   }
 }
 
-/** Fewer programs that use the real client, then fewer steps of each. */
+/** Removes real-client programs, and then steps of the remaining programs. */
 async function reducePrograms(current: () => Plan, attempt: (plan: Plan) => Promise<boolean>): Promise<void> {
   const programs = (): readonly ProgramPlan[] => current().clients.programs ?? []
   const tryThese = (some: readonly ProgramPlan[]): Promise<boolean> =>

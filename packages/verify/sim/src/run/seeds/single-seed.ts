@@ -22,7 +22,7 @@ export async function traceSeed(seed: number, lines: number, scenario?: Scenario
   return tracePlan(drawPlan(seed, scenario), lines)
 }
 
-/** Does the same for a plan in a file. */
+/** Like `traceSeed`, but for a plan in a file. */
 export async function tracePlanFile(path: string, lines: number): Promise<boolean> {
   return tracePlan(JSON.parse(readFileSync(path, 'utf8')) as Plan, lines)
 }

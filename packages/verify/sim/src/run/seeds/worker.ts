@@ -12,13 +12,14 @@ process.on('message', ({ seed, scenario }: Job) => {
   )
 })
 
-// The simulation lets the event loop run after some thousand events, so this also runs during a seed. It shows that the process does not hang.
+// A heartbeat that shows the parent that this process is not hung. It also fires during a seed, because the simulation
+// yields to the event loop every few thousand events.
 setInterval(() => {
   const { user, system } = process.cpuUsage()
   sendToParent((user + system) / 1000)
 }, 5_000).unref()
 
-/** The command line may exit while this process still runs a seed. */
+/** Sends a message to the parent process, and exits if the parent has already gone. */
 function sendToParent(message: object | number): void {
   process.send?.(message, undefined, undefined, (error) => error !== null && process.exit(1))
 }

@@ -4,9 +4,9 @@ import type { SimStorage } from '@millrace/sim-world'
 import { COMPACTED_TOPIC } from '../compacted/compacted-topic.ts'
 import { type BusyDisksPlan, MIB, type Neighbor } from './plan.ts'
 
-/** All neighbors' topics are on this broker. */
+/** The broker that hosts the topics of all noisy neighbors. */
 export const LEADER = 1
-/** This broker follows the small producer's topic, and gets the replica that catches up. */
+/** The broker that follows the small producer's topic and hosts the replica that is catching up. */
 export const FOLLOWER = 2
 const TOPIC_BYTES = 32 * MIB
 
@@ -20,7 +20,7 @@ export interface NeighborDeps {
   readonly until: (isTrue: () => boolean) => Promise<void>
 }
 
-/** Prepares a neighbor's topic while the disks are still fast, and returns its job. */
+/** Prepares a noisy neighbor's topic while the disks are still fast, and returns the function that runs its load. */
 type Prepare = (deps: NeighborDeps) => Promise<() => Promise<unknown>>
 
 export const PREPARE: Readonly<Record<Neighbor, Prepare>> = {

@@ -9,20 +9,20 @@ export type Neighbor = (typeof NEIGHBORS)[number]
 export interface BusyDisksPlan {
   readonly speed: DiskSpeed
   readonly neighbors: readonly Neighbor[]
-  /** The number of partitions that are replayed, and of those that get the bulk load. */
+  /** The number of partitions for the replay and for the bulk load. */
   readonly partitions: number
   /** The size of the neighbors' batches. */
   readonly batchBytes: number
 }
 
-/** These are a usual cloud volume, a faster one and a distant one. */
+/** Disk speeds of a typical cloud volume, a faster volume and a high-latency volume. */
 const VOLUMES = [
   { bytesPerSecond: 125e6, iops: 3_000, latencyUs: 1_000 },
   { bytesPerSecond: 250e6, iops: 6_000, latencyUs: 500 },
   { bytesPerSecond: 125e6, iops: 3_000, latencyUs: 5_000 },
 ]
 
-/** Any five seeds in a row have every neighbor. */
+/** Draws a plan. Any five consecutive seeds cover every kind of noisy neighbor. */
 export function drawBusyDisks(draw: Draw, seed: number): BusyDisksPlan {
   const othersPercent = draw.pick([0, 30, 60])
   return {

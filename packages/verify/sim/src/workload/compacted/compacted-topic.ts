@@ -15,7 +15,7 @@ import { TransactionalRole } from '../transactions/transactional-role.ts'
 import type { FoundValue, KeyedValue, LatestValues } from './latest-values.ts'
 import { type KeyedRecord, scanLog } from './log-scan.ts'
 
-/** The topic of runs with compaction. Other clients ignore it, because its records are removed. */
+/** The topic that tests compaction. Other clients ignore it, because compaction removes its records. */
 export const COMPACTED_TOPIC = '__compacted'
 
 const PAUSE_MEAN_US = 100_000
@@ -151,7 +151,7 @@ export class CompactedTopic extends TransactionalRole {
   private async scan(view: PartitionView): Promise<void> {
     const { client, cluster, values } = this
     const { leader } = view
-    // What the leader had compacted when the read started.
+    // The offset up to which the leader had compacted when the read started.
     const cleanedEnd = cluster.cleanedEnd(leader)
     const { end } = values
     const found = await scanLog(client, view, () => (cluster.isWhole() ? end : 0))

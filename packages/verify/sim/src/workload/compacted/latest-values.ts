@@ -6,7 +6,7 @@ export interface KeyedValue {
   readonly value: string | null
 }
 
-/** What a reader has found as the last value of a key. */
+/** The last value that a reader found for a key. */
 export interface FoundValue {
   readonly value: string | null
   readonly offset: number
@@ -19,7 +19,10 @@ interface Key {
   readonly unsure: Set<KeyedValue>
 }
 
-/** Which value of each key readers may find last. One client after the other writes them, one request at a time, and no value twice. */
+/**
+ * Tracks which values a reader may legitimately find as the latest for each key. Assumes one writer and one request at
+ * a time, and unique values.
+ */
 export class LatestValues {
   /** Records below this offset may have been deleted, whatever their keys. */
   deletable = 0
@@ -27,24 +30,24 @@ export class LatestValues {
   end = 0
   private readonly keys = new Map<string, Key>()
 
-  /** The records are being written. Without a later call it stays unknown whether they were. */
+  /** Marks the records as in flight. Their outcome is unknown until `written` or `dropped` is called. */
   sent(records: readonly KeyedValue[]): void {
     for (const record of records) this.of(record.key).unsure.add(record)
   }
 
-  /** The records were acknowledged, the first one at `offset`. */
+  /** Marks the records as acknowledged, starting at `offset`. */
   written(records: readonly KeyedValue[], offset: number): void {
     this.dropped(records)
     records.forEach(({ key, value }, at) => (this.of(key).last = { value, offset: offset + at }))
     this.end = offset + records.length
   }
 
-  /** No `read_committed` consumer will ever see them. */
+  /** Forgets records that no `read_committed` consumer will ever see. */
   dropped(records: readonly KeyedValue[]): void {
     for (const record of records) this.of(record.key).unsure.delete(record)
   }
 
-  /** Describes what is wrong with the last values of all keys that a reader of the whole log has found, or returns null. */
+  /** Checks the latest values found by a full read of the log. Returns a description of the problem, or null. */
   problem(found: ReadonlyMap<string, FoundValue>): string | null {
     for (const [key, { last, unsure }] of this.keys) {
       const { value, offset } = found.get(key) ?? { value: null, offset: -1 }

@@ -9,7 +9,7 @@ import { committedBatches } from '../transactions/committed-reads.ts'
 import { sendRequest, sleep } from '../transactions/transactional-producer.ts'
 import type { FoundValue } from './latest-values.ts'
 
-/** The first version that returns leader epochs and supports all codecs, and the last one with topic names. */
+/** The usable Fetch versions: those with leader epochs, all codecs and topic names. */
 const FETCH_VERSIONS = [10, 12] as const
 const READ_COMMITTED = 1
 const RETRY_US = 50_000
@@ -20,9 +20,11 @@ export interface KeyedRecord extends FoundValue {
 }
 
 /**
- * Reads a keyed log from its start to its end, with `read_committed`. Returns null if the log start or the leader changes meanwhile, or if a
- * transaction is still open: then the read proves nothing. A response without records is right only at the end of the log.
- * A new leader may not know yet that the last records are committed (KIP-207), so the read continues until `minEnd`.
+ * Reads a whole keyed log with `read_committed`. Returns null if the read is inconclusive, because the log start or the
+ * leader changed or a transaction is still open. An empty response is valid only at the log end.
+ *
+ * The read continues at least to `minEnd`, because a new leader may not yet know that the last records are committed
+ * (KIP-207).
  */
 export async function scanLog(
   client: SimClient,

@@ -3,7 +3,7 @@ import type { SimEnv } from '../client.ts'
 import type { Logs } from './logs.ts'
 import type { ConsumersPlan } from './plan.ts'
 
-/** What the consumer promises. */
+/** The consumer guarantees that a run checks. */
 export type ConsumerInvariant =
   | 'committed-means-handled'
   | 'handed-out-without-lease'
@@ -12,21 +12,24 @@ export type ConsumerInvariant =
   | 'clean-close'
   | 'exactly-once'
 
-/** What the programs of a run share. */
+/** The state shared by the programs of a run. */
 export interface ConsumersContext {
   readonly plan: ConsumersPlan
   readonly env: SimEnv
   readonly bootstrap: readonly Address[]
-  /** The wall clock at time 0 of the schedule. */
+  /** The wall-clock time at virtual time 0. */
   readonly epochMs: number
   readonly logs: Logs
-  /** Programs misbehave only during the `steps`. In the phase `obstacle` only the blocker is left, and the fault of a node. */
+  /**
+   * The phase of the run. Programs misbehave only in `steps`. In `obstacle`, only the plan's `blocker` and node fault
+   * are active.
+   */
   phase: 'steps' | 'calm' | 'obstacle'
   /** The partitions that the blocker holds up, as `topic-partition`. */
   readonly obstructed: ReadonlySet<string>
   readonly trace: (who: string, text: string) => void
-  /** Notes that a rare situation has arisen. */
+  /** Counts an occurrence of a rare situation. */
   readonly count: (what: string) => void
-  /** Ends the run. */
+  /** Ends the run with an invariant violation. */
   readonly fail: (invariant: ConsumerInvariant, detail: string) => void
 }

@@ -41,7 +41,7 @@ export class GroupTraffic {
 
   /** How long ago the session expired, from the member's point of view. Negative while it is valid. */
   get overdueMs(): number {
-    // The session of a classic member does not run while it waits for the others.
+    // A classic member's session cannot expire while it waits for the other members to rejoin.
     return this.process.now() - this.confirmedMs - SESSION_MS - (this.joins > 0 ? REBALANCE_MS : 0)
   }
 
@@ -85,7 +85,10 @@ export class GroupTraffic {
     })
   }
 
-  /** These requests have only the name of a topic. It means the one that the member has last fetched from. */
+  /**
+   * Watches transactional offset commits. They carry no topic ID, so a topic name is taken to mean the topic that the
+   * member last fetched from.
+   */
   private watchTransactions(): void {
     const { process, logs } = this
     const fetched = new Map<string, string>()

@@ -6,7 +6,7 @@ import type { Call, MemberPlan, Mischief } from './plan.ts'
 import type { ConsumersContext } from './context.ts'
 import type { WatchedProcess } from './watched-process.ts'
 
-/** The time for a record of a busy partition. */
+/** The time it takes to handle one record of a busy partition. */
 const BUSY_MS = 200
 const POLL_INTERVAL_MS = 200
 
@@ -26,16 +26,16 @@ export interface HandlerDeps {
   readonly draw: Draw
   readonly process: WatchedProcess
   readonly ownership: OwnershipChecks
-  /** Does something with the consumer. */
+  /** Calls the given method of the consumer. */
   readonly call: (what: Call) => Promise<void>
 }
 
-/** What the program of a member does with its records. */
+/** The record handler of a member's program. */
 export class Handler {
   /** The records that are being handled. */
   readonly current = new Set<Written>()
   hasBegun = false
-  /** When it has last thrown an error. */
+  /** The time at which the handler last threw an error. */
   failedMs = 0
   private readonly deps: HandlerDeps
   private isStuck = false
@@ -44,7 +44,7 @@ export class Handler {
     this.deps = deps
   }
 
-  /** A loop has no context. `last` is the last part of the work. */
+  /** Handles the records, and runs `last` as the final step. `context` is undefined in a consumer loop. */
   async handle(records: readonly ConsumedRecord[], context?: HandlerContext, last?: () => unknown): Promise<void> {
     const { context: stage, plan, ownership, process } = this.deps
     const written = records.map(({ value }) => stage.logs.of(value))
@@ -67,7 +67,7 @@ export class Handler {
     }
   }
 
-  /** Bytes as they are, once their schema is loaded. */
+  /** Returns a format that passes bytes through unchanged, but has to load their schema first. */
   format(): Format<Uint8Array> {
     const { context, draw, process } = this.deps
     const known = new Set<Schema>(['cached'])
@@ -95,7 +95,8 @@ export class Handler {
     const { plan, draw, process } = this.deps
     if (plan.mischief.length > 0 && draw.chance(plan.mischiefPercent))
       await this.mischief(draw.pick(plan.mischief), records[0] as ConsumedRecord, signal)
-    // Work that follows a wait would add up in a way that the consumer cannot prevent.
+    // Block only if the handler has not awaited anything. Blocking work after an await would pile up in a way that the
+    // consumer cannot prevent.
     else if (plan.blocks) return process.block(plan.workMs)
     if (plan.workMs > 0) await process.sleep(draw.around(plan.workMs))
   }

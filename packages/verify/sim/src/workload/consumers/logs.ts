@@ -1,17 +1,17 @@
 import type { TopicPartition } from '@millrace/client'
 
-/** The schema that every format has, one that it has to load, one that a blocker withholds, and one that does not exist. */
+/** The state of a record's schema: already cached, loaded on demand, withheld by the plan's blocker, or nonexistent. */
 export type Schema = 'cached' | 'loaded' | 'withheld' | 'unknown'
 
-/** A record of the writer, and what has become of it. */
+/** A record that the writer sent, and its outcome. */
 export interface Written {
   readonly id: number
   readonly log: Log
   readonly key: string
   readonly schema: Schema
-  /** Null until it is acknowledged, with its transaction if it has one. */
+  /** The offset, or null until the record (and its transaction, if any) is acknowledged. */
   offset: number | null
-  /** Whether compaction may remove it. */
+  /** Whether a later record has the same key, so that compaction may remove this one. */
   isReplaced: boolean
   /** A record that is `given-up` is treated as handled if it is among the dead letters. */
   outcome: 'none' | 'given-up' | 'handled'
@@ -21,20 +21,23 @@ export function nameOf({ topic, partition }: TopicPartition): string {
   return `${topic}-${partition}`
 }
 
-/** A partition of one topic, not of a later one with the same name. */
+/** The model of one partition. A recreated topic gets new instances. */
 export class Log {
   readonly name: string
   readonly topicPartition: TopicPartition
   readonly topicId: string
   readonly records: Written[] = []
-  /** The group need not handle the records below this. Null while a group that begins at the end has not shown where that was. */
+  /**
+   * The first offset that the group must handle. If the group starts at `latest`, this is null until its starting
+   * offset is known.
+   */
   start: number | null
   /** The highest offset that a member has tried to commit, and the member. */
   committed = { offset: 0, by: '' }
-  /** The offset after the highest one that was handed out. */
+  /** One past the highest offset delivered to a handler. */
   reached = 0
   isDeleted = false
-  /** Whether offsets were used again after an unclean election, so that a commit may mean a lost record. */
+  /** Whether an unclean election caused offsets to be reused, so that a commit may refer to a lost record. */
   hasDiverged = false
 
   constructor(topicPartition: TopicPartition, topicId: string, start: number | null) {
@@ -51,7 +54,7 @@ export class Log {
     return this.records.filter(isDue)
   }
 
-  /** The offset of the first record that is due and not handled; Infinity if there is none. */
+  /** The offset of the first record that the group still has to handle, or Infinity if there is none. */
   get firstOpen(): number {
     return this.due.find(({ outcome }) => outcome === 'none')?.offset ?? Number.POSITIVE_INFINITY
   }
@@ -60,12 +63,12 @@ export class Log {
 /** What was written, handled and committed in a run. */
 export class Logs {
   readonly records: Written[] = []
-  /** The partitions in which a program has sought, by name. Their records may be handled twice. */
+  /** The names of the partitions on which a program called `seek`. Their records may be handled twice. */
   readonly sought = new Set<string>()
   private readonly all: Log[] = []
   private readonly skipped: (detail: string) => void
 
-  /** `skipped` is called when a commit has passed a record that is not handled. */
+  /** `skipped` is called when a commit skips over an unhandled record. */
   constructor(skipped: (detail: string) => void) {
     this.skipped = skipped
   }
@@ -87,13 +90,16 @@ export class Logs {
     return this.records[Number.parseInt(Buffer.from(value ?? []).toString('latin1', 0, 8), 10)] as Written
   }
 
-  /** A member sends a commit. Whether the coordinator accepts it does not matter. */
+  /** Records that a member has sent a commit, whether or not the coordinator accepts it. */
   committing(log: Log, offset: number, by: string): void {
     if (log.start !== null && offset > log.committed.offset) log.committed = { offset, by }
     this.check(log)
   }
 
-  /** Called after commits and acknowledgements, because a member may read a record before the writer knows its offset. */
+  /**
+   * Checks that no commit skipped an unhandled record. Runs after produce acknowledgements as well as commits, because
+   * a member may read a record before the writer learns its offset.
+   */
   check(log: Log): void {
     const { firstOpen, committed, name } = log
     if (firstOpen < committed.offset && !log.hasDiverged)

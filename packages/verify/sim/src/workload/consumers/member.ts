@@ -7,14 +7,14 @@ import { type Call, GROUP, type MemberPlan, REBALANCE_MS, RESULTS, SESSION_MS } 
 import type { ConsumersContext } from './context.ts'
 import { WatchedProcess } from './watched-process.ts'
 
-/** Short, so that a run need not wait long for a silent broker. */
+/** Short timeouts, so that an unresponsive broker does not delay the run for long. */
 export const TIMEOUTS = { connectTimeoutMs: 1_000, requestTimeoutMs: 2_000, metadataMaxAgeMs: 5_000 }
 const CLOSE_MS = 30_000
 
 /** One process of a member of the group, with one consumer. */
 export class Member {
   readonly process: WatchedProcess
-  /** Whether a fault may have kept it from its coordinator. */
+  /** Whether a fault may have prevented the member from reaching its coordinator. */
   isDisturbed: boolean
   private readonly context: ConsumersContext
   private readonly plan: MemberPlan
@@ -50,7 +50,7 @@ export class Member {
     void process.run(() => this.live())
   }
 
-  /** Never rejects. */
+  /** Calls the given method of the consumer. Never rejects. */
   async call(what: Call): Promise<void> {
     if (what === 'close') return this.close(this.draw.pick([CLOSE_MS, CLOSE_MS, 2_500, 2_500, 0]))
     if (what === 'commit') return this.commit()
@@ -66,7 +66,7 @@ export class Member {
     )
   }
 
-  /** The process exits when the consumer is closed. */
+  /** Closes the consumer, and then exits the process. */
   close(timeoutMs: number = CLOSE_MS): void {
     const nowMs = this.process.now()
     const { sinceMs = nowMs, untilMs = Number.POSITIVE_INFINITY } = this.closing ?? {}
@@ -75,7 +75,7 @@ export class Member {
     void this.consumer.close({ timeoutMs }).then(() => this.end(false))
   }
 
-  /** Pauses or resumes the partitions of a blocker, when that begins or ends. */
+  /** Pauses the blocked partitions when the plan's `paused` blocker begins, and resumes them when it ends. */
   followBlocker(): void {
     if (this.context.plan.blocker !== 'paused') return
     for (const topicPartition of this.consumer.assignment)
@@ -131,10 +131,10 @@ export class Member {
     )
     if (process.incarnation.over) return
     this.trace(`its reading ends${failure === null ? '' : `: ${String(failure.error)}`}`)
-    // It is unknown whether this error is retriable, so a transaction reports it.
+    // A transaction may fail with UNKNOWN_SERVER_ERROR, because the client cannot tell whether it is retriable.
     const isUnknown = plan.reads === 'transactions' && String(failure?.error).includes('unknown server error')
     const hasReason = this.closing !== null || failure?.error instanceof ProgramError || isUnknown
-    // A consumer that has never reached its group may take that for a mistake in the program.
+    // A consumer that faults kept from ever joining may stop, because that looks like a mistake in the program.
     if (!hasReason && (this.hasJoined || !this.isDisturbed))
       context.fail('partition-progress', `${process.name} has stopped reading by itself: ${String(failure?.error)}`)
     await this.consumer.close()
@@ -177,7 +177,7 @@ export class Member {
   private async commit(): Promise<void> {
     const { reads } = this.plan
     if (reads === 'transactions') return
-    // With this call a consumer loop declares its current records handled.
+    // In a consumer loop, `commit()` declares the current records handled.
     if (reads !== 'run') for (const one of this.handler.current) one.outcome = 'handled'
     await this.consumer.commit().catch((error: unknown) => this.refused('commit', error))
   }
@@ -199,11 +199,11 @@ export class Member {
     }
   }
 
-  /** Mostly goes back. The group need not handle what the program skips. */
+  /** Seeks, usually backwards. The group need not handle records that a forward seek skips. */
   private async seek(log: Log): Promise<void> {
     const { context, draw } = this
     if (this.isSeeking || log.start === null) return
-    // An offset would also apply to a new topic of this name.
+    // If the topic may be recreated, seek to 0, because the offset could be applied to the new topic.
     const isSafe = context.plan.steps.every((step) => step.do !== 'recreate')
     const near = Math.min(log.firstOpen, log.reached) - draw.between(-2, 8)
     const offset = isSafe ? Math.max(log.start, Math.min(near, log.reached)) : 0
@@ -218,7 +218,7 @@ export class Member {
     this.isSeeking = false
   }
 
-  /** The partition may be on its way to another member. */
+  /** Traces a failed call. This is no violation, because the partition may be moving to another member. */
   private refused(what: string, error: unknown): void {
     this.trace(`its ${what} fails: ${String(error)}`)
   }

@@ -8,25 +8,25 @@ import type { WatchedProcess } from './watched-process.ts'
 
 /** A request takes time to reach the coordinator, so the session ends a little later than the member must assume. */
 const SLACK_MS = 500
-/** A consumer that begins a handler after an event loop turn of this length delays its heartbeats. */
+/** The longest event loop turn in which a consumer may still start a handler. Longer turns delay heartbeats. */
 const MAX_TURN_MS = 2_000
 /** The consumer may keep this many times `prefetchBytes`, and one whole batch from each broker. */
 const BUDGETS = 3
-/** What was handled this long before a close times out is committed. */
+/** Records handled at least this long before a close times out must be committed. */
 const COMMITTED_MS = 1_500
 
-/** The reading of a partition from one position. A seek or a new topic begins another one. */
+/** An uninterrupted read of a partition. A seek or a recreated topic starts a new run. */
 interface Run {
-  /** The offset of the seek, until a record is handed out. */
+  /** The target offset of the seek, or null once a record has been delivered. */
   sought: number | null
   /** Offsets below this may be committed already. */
   readonly repeatsBelow: number
-  /** The offsets that were handed out and are not handled. */
+  /** The offsets that were delivered but have not been handled yet. */
   readonly open: Set<number>
   readonly handled: { readonly log: Log; readonly offset: number; readonly atMs: number }[]
 }
 
-/** What the program knows of a partition that it was given. */
+/** The program's view of a partition assigned to it. */
 interface OwnedPartition {
   run: Run
   isPaused: boolean
@@ -36,12 +36,15 @@ interface OwnedPartition {
 /** How a consumer has ended. */
 export interface Closing {
   readonly sinceMs: number
-  /** Whether it has timed out, or has ended because of an error. */
+  /** Whether the close timed out, and whether the consumer stopped because of an error. */
   readonly isLate: boolean
   readonly hasFailed: boolean
 }
 
-/** Checks what one consumer hands out and commits, against the notifications and calls of its application. */
+/**
+ * Checks that a consumer's deliveries and commits are consistent with its rebalance callbacks and with the
+ * application's calls.
+ */
 export class OwnershipChecks {
   private readonly context: ConsumersContext
   private readonly plan: MemberPlan
@@ -81,14 +84,14 @@ export class OwnershipChecks {
     this.change(topicPartition, (owned) => (owned.run = newRun()))
   }
 
-  /** A seek begins. Returns a function that is called with its offset when it has succeeded. */
+  /** Records the start of a seek. Call the returned function with the offset when the seek succeeds. */
   seeking(log: Log): (offset: number) => void {
     const owned = this.partitions.get(log.name) as OwnedPartition
     owned.run = newRun(null, Number.POSITIVE_INFINITY)
     return (offset) => (owned.run = newRun(offset, log.reached))
   }
 
-  /** The consumer hands out a record. Returns a function that is called when it is handled. */
+  /** Checks the delivery of a record. Call the returned function when the record has been handled. */
   handOut(record: ConsumedRecord): () => void {
     const { context, process } = this
     const { offset } = record
@@ -113,14 +116,17 @@ export class OwnershipChecks {
     }
   }
 
-  /** The consumer is closed, and nothing has kept it from its coordinator. What it has handled must be committed, or it would come again. */
+  /**
+   * Checks that a closed consumer committed every record that it handled, so that none is redelivered. Applies only if
+   * the consumer could reach its coordinator.
+   */
   closed({ sinceMs, isLate, hasFailed }: Closing): void {
     const { context, plan, process, traffic } = this
     if (traffic.wasRemoved || (isLate && plan.commit === 'manual')) return
     const untilMs = process.now() - (isLate ? COMMITTED_MS : 0)
     for (const { run, isPaused, ended } of this.partitions.values()) {
       if (ended !== null && (ended.how === 'lost' || ended.atMs < sinceMs)) continue
-      // A single offset cannot cover records after a gap.
+      // With ordering by key, handled records may follow an unhandled one, which a committed offset cannot express.
       if (plan.orderBy === 'key' && (isLate || hasFailed || isPaused || run.open.size > 0)) continue
       const due = run.handled.filter((one) => one.atMs <= untilMs && one.offset >= run.repeatsBelow)
       const repeated = due.find(({ log, offset }) => !log.isDeleted && offset >= (traffic.stored.get(log) ?? 0))
@@ -138,7 +144,7 @@ export class OwnershipChecks {
     const { overdueMs } = this.traffic
     if (overdueMs > SLACK_MS) return `its session has been over for ${Math.round(overdueMs)} ms`
     const { sought } = owned.run
-    // An aborted transaction goes back to its own start, and keys overtake each other.
+    // Skip the check for transactions, which rewind on abort, and for ordering by key, which reorders records.
     if (sought === null || this.plan.reads === 'transactions' || this.plan.orderBy === 'key') return null
     const handed = log.due.filter(({ schema }) => schema !== 'unknown' || !this.plan.loadsFormat)
     const isNext = offset >= sought && !handed.some((one) => one.offset >= sought && one.offset < offset)

@@ -4,7 +4,7 @@ import { COMPACTED_TOPIC } from '../compacted/compacted-topic.ts'
 export const GROUP = 'readers'
 /** The topic for dead letters, and for what members write in their transactions. */
 export const RESULTS = 'results'
-/** The session timeout in both protocols. The client assumes that it is no shorter. */
+/** The session timeout for both group protocols. This is the shortest timeout that the client expects. */
 export const SESSION_MS = 6_000
 export const REBALANCE_MS = 8_000
 /** The largest batch of the writer. */
@@ -15,13 +15,13 @@ export interface SourcePlan {
   readonly partitions: number
   readonly isCompacted: boolean
   readonly isTransactional: boolean
-  /** The number of records before the group begins. */
+  /** The number of records written before the group starts. */
   readonly backlog: number
 }
 
-/** What a program does with its consumer, in a handler or at any other moment. */
+/** The consumer methods that a program may call, inside or outside a handler. */
 export type Call = 'close' | 'commit' | 'pause' | 'seek'
-/** What a handler may do besides its work. */
+/** The ways in which a handler can misbehave. */
 export type Mischief = Call | 'throw' | 'hang'
 
 export interface MemberPlan {
@@ -45,7 +45,7 @@ export interface MemberPlan {
   readonly errorsPer1000: number
 }
 
-/** `on` chooses the member, the topic or the node, modulo their number. */
+/** One step of the plan. `on` is the index of the affected member, topic or node, modulo their count. */
 export interface Step {
   readonly waitMs: number
   readonly do: Call | 'kill' | 'stall' | 'cut' | 'disconnect' | 'expel' | 'write' | 'recreate' | 'restart-node'
@@ -53,14 +53,15 @@ export interface Step {
 }
 
 /**
- * What blocks a part of the first topic, while all other partitions must make progress: a backlog that takes long, a pause, handlers that always fail, one that
- * never returns, or a schema that cannot be loaded.
+ * An obstacle that holds up some partitions of the first topic. All other partitions must still make progress. The
+ * kinds are a long backlog, a pause, handlers that always fail, a handler that never returns, and a schema that cannot
+ * be loaded.
  */
 export type Blocker = 'busy' | 'paused' | 'retried' | 'stuck' | 'schema'
 
 /**
- * A fault of a node, from the first step or from the blocker until the end of the blocker. With `unclean-election` it dies as the only replica in sync, and
- * the partition of the blocker loses records that the group has handled.
+ * A node fault that starts with the first step or with the `Blocker`, and ends with the blocker. In `unclean-election`,
+ * the node dies as the only in-sync replica, so the blocked partition loses records that the group has already handled.
  */
 export interface NodeFault {
   readonly kind: 'dead' | 'frozen' | 'cut-from-nodes' | 'unclean-election'
@@ -81,7 +82,7 @@ export interface ConsumersPlan {
 }
 
 const READS = ['records', 'records', 'batches', 'run'] as const
-/** These blockers would stall a whole loop. */
+/** The blockers that need `run`, because they would stall an entire consumer loop. */
 const OF_RUN: readonly Blocker[] = ['retried', 'stuck']
 const MISCHIEF: readonly Mischief[] = ['close', 'commit', 'pause', 'seek', 'throw', 'hang']
 const RARE_STEPS = { commit: 3, pause: 4, seek: 3, kill: 2, stall: 2, cut: 3, disconnect: 2, expel: 2, recreate: 3 }
@@ -91,13 +92,13 @@ export function drawConsumers(draw: Draw, nodes: number): ConsumersPlan {
   const blockers: Blocker[] = ['busy', 'paused', 'schema']
   const fault = nodes > 1 && draw.chance(80) ? drawFault(draw) : null
   const isUnclean = fault?.kind === 'unclean-election'
-  // A consumer that is paused meanwhile finds a log that is longer than its position again.
+  // Pause the consumer during an unclean election, so that the log has grown past its position when it resumes.
   const blocker = isUnclean ? 'paused' : draw.pick(inTransactions ? blockers : [...blockers, ...OF_RUN])
   const from = draw.chance(20) ? 'latest' : 'earliest'
   const members = Array.from({ length: draw.pick([1, 1, 2, 2, 3]) }, (_, at) =>
     drawMember(draw, `member-${at + 1}`, { inTransactions, blocker, from }),
   )
-  // The invariants of replication allow only one compacted topic, which they know by its name.
+  // At most one topic is compacted, because the replication invariants recognize it by a fixed name.
   const compacted = isUnclean ? -1 : draw.pick([-1, -1, -1, 0, 0, 1])
   const topics = Array.from({ length: blocker === 'busy' ? 2 : draw.between(1, 2) }, (_, at) => ({
     name: at === compacted ? COMPACTED_TOPIC : `source-${at + 1}`,
@@ -112,14 +113,15 @@ export function drawConsumers(draw: Draw, nodes: number): ConsumersPlan {
     assignor: draw.pick(['cooperative-sticky', 'cooperative-sticky', 'range']),
     from,
     members,
-    // A topic needs all nodes to be created. With `latest` nobody can tell which of its records are due.
+    // Do not recreate topics during a node fault, because creation needs all nodes. Nor with `latest`, because it would
+    // be unclear which records the group must handle.
     steps: drawSteps(draw).filter((step) => step.do !== 'recreate' || (fault === null && from === 'earliest')),
     blocker,
     fault,
   }
 }
 
-/** Members are stalled in the middle of a backlog, often for longer than their sessions. */
+/** Draws a plan that stalls members in the middle of a backlog, often beyond their session timeout. */
 export function drawStalledConsumers(draw: Draw, nodes: number): ConsumersPlan {
   const usual = drawConsumers(draw, nodes)
   const group = { blocker: 'paused', from: 'earliest' } as const
@@ -137,7 +139,7 @@ export function drawStalledConsumers(draw: Draw, nodes: number): ConsumersPlan {
   }
 }
 
-/** Clients ask the first node first. */
+/** Draws a node fault. Node 1 is chosen most often, because clients contact it first. */
 function drawFault(draw: Draw): NodeFault {
   const kind = draw.pick(['dead', 'frozen', 'cut-from-nodes', 'unclean-election'] as const)
   const node = draw.pick([1, 1, 2, 3])
@@ -177,7 +179,7 @@ function drawMember(
   }
 }
 
-/** Each plan has only some kinds of steps, so that the others do not hide their effects. */
+/** Draws steps from a random subset of the kinds, because some kinds mask the effects of others. */
 function drawSteps(draw: Draw): readonly Step[] {
   const rare = draw.subset(Object.entries({ ...RARE_STEPS, 'restart-node': 1 }), draw.pick([15, 40, 70]))
   const weights: Partial<Record<Step['do'], number>> = { write: 14, close: 5, ...Object.fromEntries(rare) }

@@ -9,14 +9,17 @@ interface Delivery {
   readonly from: number
   readonly to: number
   readonly bytes: number
-  /** Indexes in the sequence of deliveries: its own, and that of the newest one when a record of it was last handed out. */
+  /**
+   * `arrived` is this batch's index among all fetched batches. `used` is the index of the newest batch when the
+   * application last received a record of this one.
+   */
   readonly arrived: number
   used: number
 }
 
 /**
- * Measures from outside what a consumer keeps in memory. A batch was kept from its last arrival until a record of it is handed out. What the consumer drops
- * and fetches again does not count, so the result is never too high.
+ * Computes a lower bound on a consumer's memory use by observing it from outside. A batch counts from its latest
+ * arrival until one of its records reaches the application, so data that is dropped and refetched is not counted.
  */
 export class RetainedBytes {
   private readonly deliveries: Delivery[] = []
@@ -31,7 +34,7 @@ export class RetainedBytes {
     })
   }
 
-  /** Returns the bytes that were certainly in memory when the batch of this record arrived. */
+  /** Returns a lower bound on the bytes in memory at the time when this record's batch arrived. */
   handedOut(log: Log, offset: number): number {
     const own = this.deliveries.findLast((one) => one.log === log && one.from <= offset && offset < one.to)
     if (own === undefined) return 0

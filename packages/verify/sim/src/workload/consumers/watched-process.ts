@@ -4,7 +4,10 @@ import { type Api, decodeRequest, decodeResponse } from '@millrace/protocol'
 import type { Incarnation, Schedule } from '@millrace/sim-world'
 import { ClientProcess, type ProcessDeps } from '../programs/client-process.ts'
 
-/** Gets a request, and returns a function that gets its response, or null if the connection closes without one. */
+/**
+ * Called with each request. The returned function is called with the response, or with null if the connection closes
+ * first.
+ */
 export type Watcher<Q, R> = (request: Q) => (response: R | null) => void
 
 interface Open {
@@ -16,7 +19,7 @@ interface Open {
 /** A process whose requests and responses can be observed, and whose application can block the event loop. */
 export class WatchedProcess extends ClientProcess {
   private readonly schedule: Schedule
-  /** Keeps running while the process is paused. */
+  /** Owns the events that must still fire while the process is paused. */
   private readonly outside: Incarnation
   private readonly watchers = new Map<number, readonly Watcher<unknown, unknown>[]>()
   private busyUntilUs = 0
@@ -37,13 +40,16 @@ export class WatchedProcess extends ClientProcess {
     this.watchers.set(api.key, [...(this.watchers.get(api.key) ?? []), watcher as Watcher<unknown, unknown>])
   }
 
-  /** Synchronous work. An event takes no virtual time, so the clocks of the process run ahead, and its next event waits until the time has caught up. */
+  /**
+   * Simulates synchronous work. Events take no virtual time, so this advances the process's clocks and delays its next
+   * event until virtual time catches up.
+   */
   block(ms: number): void {
     this.busyUntilUs = Math.max(this.busyUntilUs, this.schedule.nowUs) + ms * 1_000
     this.stall(this.turnMs)
   }
 
-  /** The process gets no events for this time. */
+  /** Suspends the process for `ms` milliseconds. */
   stall(ms: number): void {
     const { schedule, incarnation } = this
     const forUs = Math.round(ms * 1_000)

@@ -11,7 +11,7 @@ const COMPACTED = { 'cleanup.policy': 'compact', 'segment.ms': '500', 'min.clean
 const UNCLEAN = { 'min.insync.replicas': '1', 'unclean.leader.election.enable': 'true' }
 const PRODUCING = { maxBatchBytes: BATCH_BYTES, requestTimeoutMs: 2_000 }
 
-/** The process that creates and fills the topics, and looks at the results. It does one thing after the other. */
+/** The process that creates and fills the topics and reads the results. Its operations run one at a time. */
 export class Writer {
   readonly process: ClientProcess
   private readonly context: ConsumersContext
@@ -26,7 +26,7 @@ export class Writer {
     this.draw = new Draw(env.random.fork('writing'))
     this.process = new ClientProcess({
       env,
-      // The writer is not what is tested.
+      // Avoid the faulty node, because the writer is not under test.
       bootstrap: bootstrap.filter((_, at) => at + 1 !== context.plan.fault?.node),
       epochMs: context.epochMs,
       host: 'writer',
@@ -39,14 +39,14 @@ export class Writer {
     this.producers = this.newProducers()
   }
 
-  /** Runs `work` after what was asked for before. */
+  /** Runs `work` after all previously queued work. */
   enqueue<T>(work: () => Promise<T>): Promise<T> {
     const result = this.last.then(() => this.process.run(work))
     this.last = result
     return result
   }
 
-  /** Creates all topics, also the internal ones, which need all nodes for that. */
+  /** Creates all topics up front, including the internal topics, whose creation needs all nodes. */
   async prepare(): Promise<void> {
     const { topics, members, from } = this.context.plan
     for (const topic of topics) await this.create(topic, from === 'latest' ? null : 0)
@@ -57,7 +57,7 @@ export class Writer {
     for (const topic of topics) await this.write(this.logsOf(topic), topic.backlog)
   }
 
-  /** Writes a few records, in some topics also in a transaction that is aborted. */
+  /** Writes a few records. For some topics, also writes an aborted transaction. */
   async writeSome(topic: SourcePlan): Promise<void> {
     const logs = this.logsOf(topic)
     const some = this.draw.chance(50) ? logs : [this.draw.pick(logs)]
@@ -65,7 +65,7 @@ export class Writer {
     await this.write(some, this.draw.pick([1, 6, 20]))
   }
 
-  /** Resolves when this many records are acknowledged, which go to these partitions of one topic in turn. */
+  /** Writes `count` records round-robin to these partitions of one topic, and waits for the acknowledgements. */
   async write(logs: readonly Log[], count: number, schema?: Schema): Promise<void> {
     if (count === 0) return
     const { isTransactional } = this.planOf(logs[0] as Log)
@@ -89,7 +89,7 @@ export class Writer {
     for (const log of logs) log.isDeleted = true
     await this.retry(() => this.client.admin.deleteTopic({ topicId }), 'UNKNOWN_TOPIC_ID')
     await this.process.sleep(this.draw.pick([1, 300]))
-    // A new client cannot mistake the new topic for the old one.
+    // Use a new client, which has no cached state of the deleted topic.
     await this.client.close({ timeoutMs: 0 })
     this.client = this.process.client(TIMEOUTS)
     this.producers = this.newProducers()
@@ -102,7 +102,7 @@ export class Writer {
     await this.client.admin.groups.removeMembers(GROUP, undefined, { timeoutMs: 1_000 }).catch(() => undefined)
   }
 
-  /** The offsets of the group. */
+  /** Fetches the group's committed offsets, and returns a lookup function for them. */
   async committed(): Promise<(log: Log) => number> {
     const offsets = (await this.retry(() => this.client.admin.groups.offsets(GROUP))) ?? []
     return ({ topicPartition }) =>
@@ -110,7 +110,7 @@ export class Writer {
         ?.offset ?? 0
   }
 
-  /** The records that have a dead letter, or a result in a committed transaction; as often as they have one. */
+  /** Returns the input record behind each dead letter and each committed result, including duplicates. */
   async results(): Promise<readonly Written[]> {
     const results: Written[] = []
     for await (const { value } of this.client.consumer({ assign: [{ topic: RESULTS }], until: 'end' }))
@@ -177,7 +177,10 @@ export class Writer {
     return { ...log.topicPartition, key, value: String(id).padEnd(this.draw.between(50, 250)) }
   }
 
-  /** Retries a call until it has succeeded. The error `done` shows that an earlier attempt has. Resolves with null then. */
+  /**
+   * Retries a call until it succeeds. Resolves with null on the error `done`, which means that an earlier attempt
+   * already succeeded.
+   */
   private async retry<T>(call: () => Promise<T>, done?: string): Promise<T | null> {
     for (;;) {
       try {

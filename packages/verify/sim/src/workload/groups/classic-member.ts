@@ -17,7 +17,7 @@ import { assign, decodeAssignment, decodeSubscription, encodeAssignment, encodeS
 const PROTOCOL_TYPE = 'consumer'
 const HEARTBEAT_US = 500_000
 const RETRY_US = 100_000
-/** The lowest versions for static members. JoinGroup has `skipAssignment` from this version on. */
+/** The lowest API versions that static members use. JoinGroup v9 adds `skipAssignment`. */
 const STATIC_JOIN = 9
 const STATIC_COMMIT = 7
 const STATIC_OTHERS = 3
@@ -34,7 +34,7 @@ export class ClassicMember extends Member {
   /** The assignment that the group leader sends with SyncGroup; empty in other members. */
   private assignments: { memberId: string; assignment: Uint8Array }[] = []
   private protocol = ''
-  /** In the group leader: the topics that the members read, and their numbers of partitions. */
+  /** The members' subscribed topics and their partition count. Only the group leader tracks these. */
   private led: readonly string[] = []
   private divided = 0
   private heartbeatDueUs = 0
@@ -46,7 +46,7 @@ export class ClassicMember extends Member {
     super(client, shape)
     this.sessionMs = client.draw.pick([2_000, 4_000])
     this.rebalanceMs = client.draw.pick([2_000, 5_000])
-    // All members have the same first protocol, because after a restart the coordinator knows only the chosen protocol of each member, as in Kafka.
+    // All members prefer the same assignor, because a restarted coordinator remembers only the chosen one, as in Kafka.
     const common = shape.group.endsWith('1') ? 'range' : 'roundrobin'
     this.protocols = client.draw.pick([[common], [common, common === 'range' ? 'roundrobin' : 'range']])
   }
@@ -103,7 +103,7 @@ export class ClassicMember extends Member {
       this.led = []
       this.assignments = leader === memberId ? this.computeAssignments(members) : []
       if (!response.skipAssignment) return
-      // The assignment of its former process is still valid, but this process does not know the numbers of partitions then.
+      // The assignment from before this member's restart stays valid, but the partition count behind it is unknown.
       this.assignments = []
       this.divided = -1
     }
@@ -124,7 +124,7 @@ export class ClassicMember extends Member {
     return this.client.view.partitions.filter(({ topic }) => topics.includes(topic))
   }
 
-  /** Whether a topic has got more partitions since the last assignment. Then the group leader starts a rebalance. */
+  /** Whether a topic has gained partitions since the last assignment, so that the leader must start a rebalance. */
   private hasMore(): boolean {
     return this.led.length > 0 && this.partitionsOf(this.led).length !== this.divided
   }
@@ -178,7 +178,7 @@ export class ClassicMember extends Member {
     const sentUs = this.client.nowUs
     this.request(connection, HeartbeatApi, this.minVersion, request, ({ errorCode }) => {
       this.checkSession(connection, errorCode)
-      // While a coordinator loads its state it accepts every heartbeat, as in Kafka.
+      // A successful heartbeat alone proves nothing: as in Kafka, a loading coordinator accepts every heartbeat.
       const isServed = this.ownedPartitions.servedBy === connection
       if (errorCode === ErrorCode.NONE && isServed) this.onHeartbeatAccepted(connection, sentUs)
       if (errorCode === ErrorCode.REBALANCE_IN_PROGRESS) this.rejoin(connection)
@@ -196,7 +196,7 @@ export class ClassicMember extends Member {
     this.commit(connection, () => {
       this.lose()
       this.rest(this.client.draw.between(100_000, 3_000_000))
-      // A static member leaves without a request.
+      // A static member does not send LeaveGroup.
       if (shape.instanceId !== null || memberId === '') return
       const version = connection.version(LeaveGroupApi)
       const request =

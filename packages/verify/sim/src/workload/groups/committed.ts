@@ -10,11 +10,11 @@ export interface Membership {
   readonly instanceId: string | null
   /** The generation id, or the member epoch. */
   readonly generation: number
-  /** The lowest version of OffsetCommit and OffsetFetch for such members. */
+  /** The lowest OffsetCommit and OffsetFetch version that this member may use. */
   readonly minVersion: number
 }
 
-/** The first versions with several groups, and with member ids. */
+/** The first OffsetFetch versions that support multiple groups and member IDs, respectively. */
 const SEVERAL_SINCE = 8
 const MEMBER_SINCE = 9
 
@@ -22,7 +22,7 @@ const MEMBER_SINCE = 9
 export interface OffsetQuery {
   readonly connection: WireConnection
   readonly group: string
-  /** Null if the client is not a member. */
+  /** The client's group membership, or null if it is not a member. */
   readonly as: Membership | null
   readonly partitions: readonly TopicPartition[]
 }
@@ -30,7 +30,7 @@ export interface OffsetQuery {
 /** The committed offset of a partition; -1 if there is none. */
 export interface Committed {
   readonly offset: number
-  /** The leader epoch of the batch before the offset; -1 if the version does not have it. */
+  /** The leader epoch of the batch before the offset, or -1 if the OffsetFetch version has no epochs. */
   readonly leaderEpoch: number
 }
 

@@ -29,7 +29,7 @@ export class ConsumerMember extends Member {
   private memberId: string
   private epoch = JOIN
   private heartbeatDueUs = 0
-  /** The target assignment from the coordinator; null until the first one after the member joined. */
+  /** The target assignment from the coordinator, or null if none has arrived since the member joined. */
   private target: readonly TargetTopic[] | null = null
   /** Whether the next heartbeat must contain the partitions and the subscription of the member. */
   private news = true
@@ -101,7 +101,7 @@ export class ConsumerMember extends Member {
     return [...read, ...this.unread]
   }
 
-  /** Its partitions of recurring topics, which it takes and gives up without reading them. */
+  /** The assigned partitions of topics that are repeatedly recreated. The member owns them but never reads them. */
   private get unread(): readonly TargetTopic[] {
     const { view } = this.client
     return this.target?.filter(({ topicId }) => view.nameOf(topicId)?.startsWith(RECURRING) === true) ?? []
@@ -116,14 +116,14 @@ export class ConsumerMember extends Member {
     this.heartbeatDueUs = this.client.nowUs + heartbeatIntervalMs * 1000
     this.epoch = memberEpoch
     if (assignment !== null) {
-      // The coordinator waits for the confirmation of every change, also of partitions that the member does not read.
+      // The member must acknowledge every assignment change, even for partitions that it does not read.
       if (JSON.stringify(assignment.topicPartitions) !== JSON.stringify(this.target)) this.news = true
       this.target = assignment.topicPartitions
     }
     if (this.target !== null && assignment !== null) this.reconcile(sent)
   }
 
-  /** Revokes partitions first and reports that. New partitions are used at once. */
+  /** Moves to the target assignment. Revocations come first and are reported; new partitions are used immediately. */
   private reconcile(sent: HeartbeatContext): void {
     const target = this.partitions()
     // The client does not know this topic yet. It sends a full heartbeat after it has refreshed its metadata.
@@ -150,7 +150,7 @@ export class ConsumerMember extends Member {
     this.begin()
     this.ownedPartitions.take(fresh, sent, this.membership, (taken) => {
       this.end()
-      // Without a known position the member joins again.
+      // Rejoin if the committed offsets could not be fetched.
       if (!taken) this.lose()
     })
   }
@@ -196,7 +196,7 @@ export class ConsumerMember extends Member {
   }
 }
 
-/** The group continues without this member id and epoch. */
+/** Errors that mean that the member is no longer in the group under this ID and epoch. */
 const OUT: ReadonlySet<number> = new Set([
   ErrorCode.UNKNOWN_MEMBER_ID,
   ErrorCode.FENCED_MEMBER_EPOCH,

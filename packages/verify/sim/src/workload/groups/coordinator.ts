@@ -5,13 +5,13 @@ import type { Connections } from '../connections.ts'
 import type { WireConnection } from '../wire.ts'
 
 const PAUSE_US = 100_000
-/** The first version with several groups. */
+/** The first FindCoordinator version that supports multiple keys. */
 const SEVERAL_SINCE = 4
 
-/** The first version with key types. */
+/** The first FindCoordinator version that has a key type. */
 const KEY_TYPE_SINCE = 1
 
-/** The coordinator of a group or of a transactional id as a client knows it, and a separate connection to it. */
+/** Finds the coordinator of a group or a transactional ID, and keeps a dedicated connection to it. */
 export class Coordinator {
   private readonly client: SimClient
   readonly group: string
@@ -29,14 +29,14 @@ export class Coordinator {
     this.connections = client.newConnections()
   }
 
-  /** The connection, or null if it is not ready. Then the coordinator is looked up. */
+  /** Returns the connection, or null if it is not ready. Starts a lookup if the coordinator is unknown. */
   connection(): WireConnection | null {
     if (this.address !== null) return this.connections.to(this.address)
     this.find()
     return null
   }
 
-  /** The coordinator has moved or does not respond. */
+  /** Forgets the coordinator's address after it has moved or stopped responding. */
   invalidate(): void {
     this.address = null
   }

@@ -30,7 +30,7 @@ export class FinalOffsets implements Role {
   }
 
   wake(): void {
-    // It has a timer of its own.
+    // Nothing to do: this role runs on its own timer.
   }
 
   private poll(): void {

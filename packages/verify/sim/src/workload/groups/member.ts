@@ -11,22 +11,21 @@ const STEP_US = 100_000
 const S = 1_000_000
 /** After a pause of this length a member commits before it sends a heartbeat. */
 const LATE_US = 1 * S
-/** No session timeout and no rebalance timeout in these runs is shorter than this on a clock that runs a little too fast. */
+/** A lower bound on all session and rebalance timeouts in these runs, allowing for a slightly fast clock. */
 const SHORTEST_SESSION_US = 1_600_000
 
 /** The versions of OffsetCommit with topic names, and without a retention time. */
 const NAMED_COMMIT = [5, 9] as const
 
-/** How a member behaves, with any protocol. */
+/** The intervals between a member's actions, in either group protocol. */
 export interface MemberIntervals {
   readonly commitUs: number
-  /** The time between two changes of its subscription. */
+  /** The interval between subscription changes. */
   readonly changeUs: number
-  /** The time until it leaves the group. */
+  /** The time until the member leaves the group. */
   readonly leaveUs: number
 }
 
-/** A member and its group. */
 export interface MemberSpec {
   readonly group: string
   /** The group instance id of a static member; null for others. */
@@ -34,8 +33,11 @@ export interface MemberSpec {
 }
 
 /**
- * The common part of group members with both protocols. A member has one in-flight request to its coordinator at a time, and reads its partitions meanwhile. It
- * starts when it knows all brokers, because the offsets topic is created for the first request, with at most as many replicas as there are brokers.
+ * The base class for members of both group protocols. A member reads its partitions, and has at most one coordinator
+ * request in flight.
+ *
+ * It starts only once it knows all brokers: the first request creates the offsets topic, whose replication factor is
+ * capped by the number of brokers.
  */
 export abstract class Member implements Role {
   protected readonly client: SimClient
@@ -52,9 +54,9 @@ export abstract class Member implements Role {
   private leaveDueUs: number
   private tickedUs = 0
   private late = false
-  /** Its request to leave may arrive when it is a member again. */
+  /** Whether the member has ever left. If so, a delayed leave request may remove it after it has rejoined. */
   private hasLeft = false
-  /** The last heartbeat that its coordinator has accepted. */
+  /** The last heartbeat that the coordinator accepted. */
   private accepted: { readonly to: Address; readonly askedUs: number } | null = null
 
   constructor(client: SimClient, shape: MemberSpec) {
@@ -77,12 +79,15 @@ export abstract class Member implements Role {
     return this.inFlight || this.ownedPartitions.consumer.busy
   }
 
-  /** The topics that the group must read as long as this member belongs to it. */
+  /** The partitions that the group must read as long as this member belongs to it. */
   get wants(): readonly TopicPartition[] {
     return this.client.view.partitions.filter(({ topic }) => this.topics.includes(topic))
   }
 
-  /** Its subscription. It reads nothing from recurring topics, but its group must survive their changes. */
+  /**
+   * The subscribed topics. They include the topics that are repeatedly recreated, which the member never reads, to test
+   * that the group survives those changes.
+   */
   protected get subscription(): readonly string[] {
     return [...this.topics, ...(this.client.context.recurring?.names ?? [])]
   }
@@ -110,8 +115,9 @@ export abstract class Member implements Role {
   }
 
   /**
-   * Commits an offset that nobody reads, without being a member. An empty group without offsets is removed, and the generations of the next one of its name start
-   * again, so they would not show who owned a partition first. If others are members already, the request is rejected, and one of them has done it.
+   * Commits a dummy offset before joining, so that the group is not deleted when it becomes empty. Deletion would reset
+   * the generations, which the checks use to order a partition's owners. If the group already has members, the commit
+   * is rejected, but one of them has made it before.
    */
   private persistGroup(connection: WireConnection): void {
     const partitions = [{ partitionIndex: 0, committedOffset: 0, committedLeaderEpoch: -1, committedMetadata: '' }]
@@ -137,10 +143,9 @@ export abstract class Member implements Role {
 
   protected abstract get membership(): Membership
 
-  /** Handles an error from the coordinator. */
   protected abstract handleError(error: number): void
 
-  /** Commits the new positions. `then` is called in any case. */
+  /** Commits the new positions, and calls `then` whether or not the commit succeeds. */
   protected commit(connection: WireConnection, then: () => void): void {
     this.commitDueUs = this.client.nowUs + this.intervals.commitUs
     this.begin()
@@ -153,12 +158,12 @@ export abstract class Member implements Role {
     })
   }
 
-  /** The coordinator has accepted a heartbeat of `askedUs`. */
+  /** Records that the coordinator accepted the heartbeat sent at `sentUs`. */
   protected onHeartbeatAccepted({ address: to }: WireConnection, sentUs: number): void {
     this.accepted = { to, askedUs: sentUs }
   }
 
-  /** Records it if the coordinator has removed the member although its session cannot have timed out. */
+  /** Adds an entry to the history if the coordinator removed the member before its session could have expired. */
   protected checkSession({ address }: WireConnection, error: number): void {
     const { client, accepted, group } = this
     this.accepted = error === ErrorCode.NONE ? accepted : null
@@ -184,7 +189,7 @@ export abstract class Member implements Role {
     return late
   }
 
-  /** Chooses a new subscription. Returns false if there is no topic yet. */
+  /** Chooses a new subscription, which is empty if no topic exists yet. */
   private subscribe(): void {
     const { draw, view, context } = this.client
     const known = context.topics.map(({ name }) => name).filter((name) => view.partitionsOf(name).length > 0)

@@ -14,7 +14,7 @@ const PARTITIONS = Array.from({ length: INPUT_TOPIC.partitions }, (_, partition)
 const PRODUCERS = 3
 const COMMIT_PERCENT = 75
 const RETRY_US = 50_000
-/** Longer than a run, so that only its producer ends a transaction. */
+/** The timeout exceeds the length of a run, so that the coordinator never aborts a transaction itself. */
 const TRANSACTION_TIMEOUT_MS = 900_000
 
 interface Commit {
@@ -23,8 +23,8 @@ interface Commit {
 }
 
 /**
- * Commits the offsets of a group without members, directly and in overlapping transactions. It sends one request at a time, so it knows their
- * order in the coordinator's log, and with it the only correct offset of each partition.
+ * Commits offsets for a group without members, both directly and in overlapping transactions. It sends one request at a
+ * time, so it knows the order of the commits and can predict each partition's offset.
  */
 export class OffsetCommitter {
   private readonly client: SimClient
@@ -32,7 +32,7 @@ export class OffsetCommitter {
   private readonly coordinator: Coordinator
   private readonly producers = new Map<string, TransactionalProducer>()
   private readonly open = new Map<TransactionalProducer, LedgerTransaction>()
-  /** The index of a commit is the offset that it commits. */
+  /** All commits so far. Each uses its index in this array as the committed offset. */
   private readonly commits: Commit[] = []
 
   constructor(client: SimClient, trace: (text: string) => void) {
@@ -129,7 +129,7 @@ export class OffsetCommitter {
     assertInvariant(!commit || outcome === 'committed', 'commits-succeed', () => `the commit of ${name} was rejected`)
   }
 
-  /** The offsets by partition, once the markers of all transactions have arrived. */
+  /** Fetches the committed offsets by partition, waiting until all transaction markers have arrived. */
   private fetchStable(): Promise<ReadonlyMap<number, number>> {
     const topics = [{ name: INPUT_TOPIC.name, topicId: ZERO_UUID, partitionIndexes: PARTITIONS }]
     const groups = [{ groupId: GROUP, memberId: null, memberEpoch: -1, topics }]

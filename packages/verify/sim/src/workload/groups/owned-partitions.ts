@@ -9,8 +9,8 @@ import type { WireConnection } from '../wire.ts'
 import { fetchCommitted, type Committed, type Membership } from './committed.ts'
 
 /**
- * Committed offsets must be fetched within this time after the request that returned the assignment. Sessions are longer, so no other member can have got
- * the partition meanwhile and committed a newer offset.
+ * The time limit for fetching committed offsets, counted from the request that returned the assignment. It is shorter
+ * than a session, so no other member can take the partition and commit in the meantime.
  */
 const SURE_US = 1_500_000
 
@@ -18,7 +18,10 @@ const SURE_US = 1_500_000
 export class OwnedPartitions {
   readonly consumer: Consumer
   readonly group: string
-  /** The connection on which the coordinator has last committed or returned offsets. It does neither while it loads its state. */
+  /**
+   * The connection of the last successful offset commit or fetch, which proves that the coordinator has finished
+   * loading.
+   */
   servedBy: WireConnection | null = null
   private readonly client: SimClient
   /** The last committed position of each partition. */
@@ -52,8 +55,9 @@ export class OwnedPartitions {
   }
 
   /**
-   * Assigns partitions to the member. The client's metadata must have them. `askedUs` is when it sent the request that returned them. Reading starts when the
-   * committed offsets are known. `done` gets false if they cannot be fetched in time. Then the member does not have the partitions.
+   * Takes ownership of partitions, which must be in the client's metadata, and starts reading at their committed
+   * offsets. `askedUs` is the send time of the request that returned the assignment. If the offsets cannot be fetched
+   * in time, the partitions are not taken and `done` receives false.
    */
   take(
     partitions: readonly TopicPartition[],
@@ -185,7 +189,8 @@ function drawOptions(client: SimClient): ConsumerOptions {
     maxWaitMs: draw.pick([100, 500]),
     isolationLevel: 0,
     thinkUs: draw.pick([100_000, 300_000]),
-    // A former leader may report that its log ends below the committed offset, and the group would read everything again. So the epoch is required.
+    // Always send the leader epoch. Otherwise a stale leader could report a log end below the committed offset, and the
+    // group would read everything again.
     fencedPercent: 100,
     ...drawNaming(client),
   }

@@ -40,7 +40,6 @@ export function decodeAssignment(bytes: Uint8Array): readonly TopicPartition[] {
   return topics.flatMap(({ topic, partitions }) => partitions.map((partition) => ({ topic, partition })))
 }
 
-/** A member and its subscription. */
 export interface Subscriber {
   readonly memberId: string
   readonly topics: readonly string[]

@@ -1,5 +1,6 @@
-// The lag that a consumer may have. It is derived from an ideal consumer that gets the same records, and that shares no
-// code with the client: its keys or partitions take turns, and each call takes all that is waiting.
+// Computes the maximum lag that a consumer may have, by modeling an ideal consumer of the same records. The model
+// shares no code with the client. It serves keys or partitions round-robin, and each handler call takes all waiting
+// records.
 import { type Draw, getOrInsert } from '@millrace/base'
 import {
   BACKLOG,
@@ -12,7 +13,7 @@ import {
   SMALL_BUFFERS,
 } from './plan.ts'
 
-/** A live record. All times count from the start of the traffic. */
+/** A record of the live traffic. All times are relative to the start of that traffic. */
 export interface Arrival {
   readonly atMs: number
   readonly key: number
@@ -21,27 +22,27 @@ export interface Arrival {
 
 export interface Traffic {
   readonly arrivals: readonly Arrival[]
-  /** The longest time from the send of a record to the end of its handler, except around the pause. */
+  /** The maximum time from sending a record until its handler finishes. Does not apply around the planned pause. */
   readonly boundMs: number
-  /** The ideal consumer has worked off the pause at this time. */
+  /** The time at which the ideal consumer has caught up after the pause. */
   readonly recoveredAtMs: number
 }
 
-/** The handlers of the ideal consumer are this much slower, so a real one may leave its handlers idle for as long. */
+/** The factor by which the ideal consumer's handlers are slowed, to allow a real consumer some idle time. */
 const SLOWDOWN = 1.1
-/** A real consumer may serve its partitions in another order, and so have this multiple of the ideal lag. */
+/** The allowed multiple of the ideal lag, since a real consumer may serve its partitions in a different order. */
 const LAG_FACTOR = 1.5
-/** A record can just miss a fetch, and a queue may have to acknowledge before it fetches again. */
+/** The round trips allowed per record: it can just miss a fetch, and a queue may have to acknowledge first. */
 const ROUND_TRIPS = 3
-/** This covers the producer, the broker's sync, and the short timers of the client. */
+/** Extra lag allowed for the producer, the broker's fsync and the client's short timers. */
 const SLACK_MS = 100
-/** Higher rates send several records at the same moment, because each request costs simulated events. */
+/** Above this rate, several records are sent at once, because each request is costly to simulate. */
 const MAX_SENDS_PER_SECOND = 200
 const MAX_TRAFFIC_MS = 40_000
-/** After the recovery, the traffic continues for this long and two bounds, so that a growing lag shows. */
+/** After the recovery, traffic continues for this long plus twice the lag bound, to expose a growing lag. */
 const TAIL_MS = 3_500
 
-/** Draws the records of a plan, and computes their bound. */
+/** Draws the records of a plan, and computes the maximum lag allowed for them. */
 export function drawTraffic(plan: KeepUpPlan, draw: Draw): Traffic {
   const all = drawArrivals(plan, draw)
   const idealLagMs = idealLags(plan, all, 0).reduce((max, lagMs) => Math.max(max, lagMs))
@@ -68,12 +69,12 @@ function drawArrivals({ recordsPerSecond, hotPercent, partitions }: KeepUpPlan, 
   return arrivals
 }
 
-/** A live record may wait until each partition with a backlog has had a turn with the records of one fetch. */
+/** Returns the time to handle one fetch from each backlogged partition. A live record may have to wait that long. */
 function backlogRoundMs({ backlogPartitions }: KeepUpPlan): number {
   return backlogPartitions * (SMALL_BUFFERS.maxPartitionBytes / BACKLOG.valueBytes) * BACKLOG.recordMs
 }
 
-/** Returns when the ideal consumer finishes the last record that the pause has made clearly later than usual. */
+/** Returns when the ideal consumer finishes the last record that was noticeably delayed by the pause. */
 function findRecovery(plan: KeepUpPlan, arrivals: readonly Arrival[], pauseMs: number, usualLagMs: number): number {
   const ends = idealLags(plan, arrivals, pauseMs).map((lagMs, at) =>
     lagMs > 1.25 * usualLagMs ? (arrivals[at] as Arrival).atMs + lagMs : 0,

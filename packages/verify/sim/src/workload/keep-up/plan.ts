@@ -1,12 +1,12 @@
 import type { Draw } from '@millrace/base'
 
 export interface ModeTraits {
-  /** What the mode handles in order, and therefore one at a time. */
+  /** The scope within which records are handled in order, and therefore one at a time. */
   readonly order: 'partition' | 'key' | 'none'
   /** Whether a call of the handler gets all waiting records of a partition. */
   readonly isBatched: boolean
   readonly isConcurrent: boolean
-  /** The round trips that the program has to wait for after a call. */
+  /** The number of round trips that the program waits for after each handler call. */
   readonly roundTrips: number
 }
 
@@ -29,7 +29,10 @@ export type Situation = 'live traffic' | 'one busy partition' | 'a retried key' 
 
 const ALL_MODES = Object.keys(MODES) as readonly Mode[]
 
-/** The seeds cycle through these. A slow handler holds up a mode without concurrency, and can fill a queue's slots. */
+/**
+ * The cases that the seeds cycle through. Not every combination is listed: a slow handler blocks a mode without
+ * concurrency, and can fill all of a queue's slots.
+ */
 export const CASES: readonly (readonly [Mode, Situation])[] = [
   ...ALL_MODES.map((mode) => [mode, 'live traffic'] as const),
   ['queue', 'one busy partition'],
@@ -52,31 +55,31 @@ export interface KeepUpPlan {
   readonly partitions: number
   /** The share of the records that have the hot key, in partition 0. The others are spread evenly. */
   readonly hotPercent: number
-  /** The number of concurrent calls for the live traffic. A slow partition gets one more. */
+  /** The number of concurrent handler calls for the live traffic. One more is added if there is a slow partition. */
   readonly concurrency: number
-  /** A call of the handler takes `callMs`, and `recordMs` for each record. */
+  /** A handler call takes `callMs`, plus `recordMs` per record. */
   readonly callMs: number
   readonly recordMs: number
   /** The number of partitions of the topic that has a backlog, or 0 if there is none. */
   readonly backlogPartitions: number
-  /** The program calls `pause` and `resume`, or its handlers wait as they would for a database that fails over. */
+  /** How the pause happens: the program calls `pause` and `resume`, or its handlers block as in a database failover. */
   readonly pausedBy: 'consumer' | 'handlers'
   readonly pauseMs: number
 }
 
 export const KEYS = 600
 export const PAUSE_AT_MS = 3_000
-/** The capacity of a batch handler is what it achieves with batches of this size. */
+/** The batch size at which a batch handler's capacity is calculated. */
 export const FULL_BATCH_RECORDS = 500
-/** The records of a backlog or a slow partition. They are several times as large as `SMALL_BUFFERS`. */
+/** The records of a backlog or a slow partition. Their total size is several times `SMALL_BUFFERS`. */
 export const BACKLOG = { records: 1_500, valueBytes: 2_000, recordMs: 10 } as const
-/** The defaults divided by 32, so that a small backlog fills them. */
+/** The consumer's default buffer sizes divided by 32, so that a small backlog fills them. */
 export const SMALL_BUFFERS = { prefetchBytes: 1 << 20, maxPartitionBytes: 1 << 15 } as const
 
-/** What a broker adds to a round trip if it has to replicate and sync a write. */
+/** The latency that a broker adds when it has to replicate and sync a write. */
 const BROKER_MS = 5
 const MAX_RECORD_MS = 150
-/** The limit for the fixed costs of one call for each partition. A run has to last many such rounds. */
+/** The maximum fixed cost of a round (one handler call per partition), so that a run spans many rounds. */
 const MAX_ROUND_MS = 400
 
 /** Draws traffic, and handlers that have at least 30 % of their time to spare. */
@@ -114,7 +117,7 @@ function drawSituation(situation: Situation, draw: Draw): Partial<KeepUpPlan> {
   switch (situation) {
     case 'one busy partition':
       return { partitions: draw.pick([3, 6]), hotPercent: 100 }
-    // More than 10,000 records of the same partition pass the retried one.
+    // At this rate, more than 10,000 records of the partition overtake the record that is being retried.
     case 'a retried key':
       return { partitions: 1, recordsPerSecond: draw.between(1_600, 2_000) }
     case 'a backlog':
@@ -124,14 +127,14 @@ function drawSituation(situation: Situation, draw: Draw): Partial<KeepUpPlan> {
   }
 }
 
-/** Returns the time that a call takes regardless of its records. */
+/** Returns the fixed cost of a handler call, which is independent of the number of records. */
 export function fixedCostMs({ mode, callMs, roundTripMs }: KeepUpPlan): number {
   return callMs + MODES[mode].roundTrips * (roundTripMs + BROKER_MS)
 }
 
 /**
- * Returns the share of all work that the busiest key or partition can have to wait for: its own, and that of the others
- * while they occupy all slots. Each partition with a backlog may take as much time again.
+ * Returns the fraction of all work that the busiest key or partition may have to wait for. That is its own work, plus
+ * other work while all handler slots are taken. Each backlogged partition adds the same amount again.
  */
 function serialShare({ mode, partitions, hotPercent, concurrency, backlogPartitions }: KeepUpPlan): number {
   const { order } = MODES[mode]

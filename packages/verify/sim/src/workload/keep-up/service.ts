@@ -12,12 +12,12 @@ export type TextRecord = ConsumedRecord<string | null, string | null>
 
 export interface ServiceDeps {
   readonly client: Client
-  /** Waits for exactly this long. The timers of a process are late, which would add to the cost of a handler. */
+  /** Waits for exactly `ms`. The process's own timers fire late, which would inflate the cost of a handler. */
   readonly spend: (ms: number) => Promise<void>
   readonly onHandled: (record: TextRecord) => void
 }
 
-/** A program that consumes in the mode of its plan, with a handler that only takes time. */
+/** A program that consumes in the planned mode, with a handler that does nothing but wait. */
 export class Service {
   private readonly plan: KeepUpPlan
   private readonly deps: ServiceDeps
@@ -47,7 +47,7 @@ export class Service {
     await this.consume(this.consumer, concurrency)
   }
 
-  /** Stops handling live records for the time of the plan. */
+  /** Stops handling live records for the plan's `pauseMs`. */
   async pause(): Promise<void> {
     const { pausedBy, pauseMs, partitions } = this.plan
     const ended = this.deps.spend(pauseMs)

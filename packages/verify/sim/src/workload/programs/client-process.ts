@@ -26,24 +26,27 @@ import { SimSocket } from './sim-socket.ts'
 export interface ProcessDeps extends ResponseErrorOptions {
   readonly env: SimEnv
   readonly bootstrap: readonly Address[]
-  /** The wall clock at time 0 of the schedule. */
+  /** The wall-clock time at virtual time 0. */
   readonly epochMs: number
   readonly host: string
-  /** Unique in the run. */
+  /** The name of the process, which is unique in the run. */
   readonly name: string
   /** Called for each connection that is opened. */
   readonly connecting: (to: string) => void
-  /** Returns the network for the next connection. The default is that of `env`. */
+  /** Returns the network for the next connection. Defaults to the network in `env`. */
   readonly streams?: () => ByteStreams
 }
 
-/** A process that uses the real client: the clocks, timers, random numbers and sockets of the client, which end with it. */
+/**
+ * A simulated process for the real client. It provides clocks, timers, random numbers and sockets, all of which end
+ * with the process.
+ */
 export class ClientProcess implements ClientWorld {
   readonly name: string
   readonly incarnation: Incarnation
   /** How long the process was paused, in milliseconds. Its promises may take that much longer. */
   stalledMs = 0
-  /** It is called right before the process sends a request. */
+  /** Called just before the process sends a request. */
   onRequest: ((request: readonly Uint8Array[]) => void) | null = null
   private readonly deps: ProcessDeps
   private readonly clock: ProcessClock
@@ -51,7 +54,7 @@ export class ClientProcess implements ClientWorld {
   private readonly numbers: Random
   private readonly errors: Draw
   private readonly streams: ByteStreams
-  /** Timers and sockets that the client has not closed, with what they are. */
+  /** The timers and sockets that the client has not closed, each with a description. */
   private readonly open = new Map<object, string>()
 
   constructor(deps: ProcessDeps) {
@@ -72,14 +75,14 @@ export class ClientProcess implements ClientWorld {
     return createClientIn(this, { bootstrap: this.deps.bootstrap.map(formatAddress), clientId: this.name, ...options })
   }
 
-  /** Runs a piece of the program as an event of this process, in the order of the calls. The promise never settles if the process is killed. */
+  /** Runs `work` as an event of this process, in call order. The promise never settles if the process is killed. */
   run<T>(work: () => Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
       this.deps.env.schedule.post(1, this.incarnation, () => void work().then(resolve, reject), this.name)
     })
   }
 
-  /** A pause of the program, which ends with the process. */
+  /** Sleeps in virtual time. Never resolves if the process exits first. */
   sleep(ms: number): Promise<void> {
     return new Promise((resolve) => void this.timers.after(ms * 1_000, resolve))
   }
@@ -88,7 +91,7 @@ export class ClientProcess implements ClientWorld {
     this.deps.env.schedule.end(this.incarnation)
   }
 
-  /** Breaks all its connections to the nodes. */
+  /** Breaks all connections between this process and the nodes. */
   disconnect(): void {
     const { env, bootstrap, host } = this.deps
     for (const node of bootstrap) env.network.breakStreams(host, node.host)
@@ -99,7 +102,7 @@ export class ClientProcess implements ClientWorld {
     return [...this.open.values()]
   }
 
-  // The world of the client.
+  // The implementation of `ClientWorld`.
 
   now(): number {
     return this.clock.monotonicUs() / 1_000
@@ -163,7 +166,7 @@ export class ClientProcess implements ClientWorld {
   }
 }
 
-/** A timer that has neither run nor been cancelled is among the open ones of its process. */
+/** A timer that stays in its process's `open` map until it fires or is cancelled. */
 class OpenTimer implements ClientTimer {
   private readonly open: Map<object, string>
   private timer: Timer | null = null
@@ -196,8 +199,9 @@ class OpenTimer implements ClientTimer {
 }
 
 /**
- * Node keeps a signal of `AbortSignal.any` in a global set as long as it has listeners. The clients of a killed process never remove theirs, and through
- * them the whole run would stay in memory. So the listeners of all such signals that `run` has created are removed when it ends.
+ * Calls `run`, then removes the listeners from all signals that it created with `AbortSignal.any`. Node keeps such
+ * signals in a global set while they have listeners. Clients in killed processes never remove their listeners, which
+ * would keep the whole run in memory.
  */
 export async function releasingSignals<T>(run: () => Promise<T>): Promise<T> {
   const before = Object.getOwnPropertyDescriptor(AbortSignal, 'any') as PropertyDescriptor

@@ -11,7 +11,7 @@ const REQUEST_MS = 5_000
 const CLOSE_MS = TRANSACTION_MS + REQUEST_MS + 30_000
 const RETRY_MS = 500
 
-/** Copies committed transfers into another topic, and commits its offsets in the same transactions, so that the copy has each of them once. */
+/** Copies committed transfers to another topic exactly once, by committing its offsets in the same transactions. */
 export class CopyingProgram extends Program<CopierPlan> {
   private consumer: GroupConsumer | null = null
   private copying: Promise<void> = Promise.resolve()
@@ -75,7 +75,7 @@ export class CopyingProgram extends Program<CopierPlan> {
     ledger.ids.add(COPIER_ID)
     let current: LedgerTransaction | null = null
     const run = producer.transaction.bind(producer)
-    // The consumer hides how its transactions end.
+    // Wrap `transaction` to observe the outcomes, which the consumer does not expose.
     producer.transaction = async (work, options) => {
       const transaction = ledger.begin(COPIER_ID, `${this.process?.name}:${this.count++}`, this.nowUs)
       current = transaction
@@ -114,7 +114,9 @@ export class CopyingProgram extends Program<CopierPlan> {
     copies.forEach((copy, at) => (copy.offset = sent[at]?.offset ?? -1))
   }
 
-  /** After some errors only another process can find out what was committed. */
+  /**
+   * Handles a consumer that stopped by itself. After some errors, only a new process can find out what was committed.
+   */
   private onUnexpectedEnd(consumer: GroupConsumer, error: unknown): void {
     this.trace(`copying has ended: ${String(error)}`)
     if (this.isClosing || this.consumer !== consumer) return

@@ -7,7 +7,7 @@ import { ORDERLY, Program } from './program.ts'
 
 const CLOSE_MS = 1_000
 
-/** Reads all partitions from their beginning, without a group. Each process begins anew. */
+/** Reads all partitions from the beginning, without a group. Each new process starts over. */
 export class FollowingProgram extends Program<FollowerPlan> {
   private consumer: Consumer | null = null
   private reading: Promise<void> = Promise.resolve()
@@ -66,7 +66,10 @@ export class FollowingProgram extends Program<FollowerPlan> {
     }
   }
 
-  /** At its start a consumer gives up when no broker knows its topics for long. Later it retries forever. */
+  /**
+   * Handles a consumer failure. A starting consumer gives up if its topics stay unknown for too long, but a running
+   * consumer retries forever.
+   */
   private failed(consumer: Consumer, error: unknown): void {
     this.trace(`reading has ended: ${String(error)}`)
     if (this.isClosing || this.consumer !== consumer) return

@@ -1,8 +1,8 @@
 import type { Codec, Draw } from '@millrace/base'
 
 /**
- * A program that uses the real client (`@millrace/client`), as plain values. It executes its steps one after the other; each can be left out. Then it
- * runs steadily until the run ends.
+ * Describes a program that uses the real client (`@millrace/client`) as plain data. The program executes its steps in
+ * order, then works steadily until the run ends. Any step can be omitted.
  */
 export type ProgramPlan = ProducerPlan | MemberPlan | FollowerPlan | CopierPlan | RecreatorPlan
 
@@ -10,16 +10,16 @@ export type ProgramPlan = ProducerPlan | MemberPlan | FollowerPlan | CopierPlan 
 export const RECREATED_TOPIC = '__recreated'
 
 interface Common {
-  /** Its host. Each of its processes has a name of its own. */
+  /** The program's host name. Each of its processes has a separate name. */
   readonly name: string
-  /** How many of 1,000 broker responses are replaced by errors that the protocol allows there. */
+  /** How many of 1,000 broker responses are replaced by an error that is valid for the API. */
   readonly errorsPer1000: number
 }
 
-/** Writes records, and checks what becomes of each. */
+/** A program that produces records and checks the outcome of each. */
 export interface ProducerPlan extends Common {
   readonly kind: 'producer'
-  /** Whether it writes to the topic that is deleted and created again, instead of the others. */
+  /** Whether the program writes to `RECREATED_TOPIC` instead of the regular topics. */
   readonly recreated?: true
   readonly options: {
     readonly acks: 'all' | 1 | 0
@@ -32,7 +32,7 @@ export interface ProducerPlan extends Common {
     readonly deliveryTimeoutMs: number
     readonly requestTimeoutMs: number
   }
-  /** Whether its values have a format that sometimes has to load something first. */
+  /** Whether the value format sometimes has to load something, such as a schema, before it can encode. */
   readonly loadsFormat: boolean
   readonly steps: readonly ProducerStep[]
 }
@@ -40,15 +40,15 @@ export interface ProducerPlan extends Common {
 /** Reads as a member of a group. */
 export interface MemberPlan extends Common {
   readonly kind: 'member'
-  /** Whether it reads the topic that is deleted and created again, instead of the others. */
+  /** Whether the program reads `RECREATED_TOPIC` instead of the regular topics. */
   readonly recreated?: true
   readonly protocol: 'auto' | 'classic' | 'consumer'
-  /** How it gets records: by a handler, or in a loop over records or batches. */
+  /** How the program receives records: through a handler, or in a loop over records or batches. */
   readonly reads: 'run' | 'records' | 'batches'
   readonly concurrency: number
   readonly orderBy: 'partition' | 'key'
   readonly commitIntervalMs: number
-  /** Whether the format of its values has to load something for some of them, which often fails. */
+  /** Whether the value format has to load a schema for some records. Loading often fails. */
   readonly loadsFormat?: boolean
   /** The percentages of records that are slow to handle, and of handler calls that fail. */
   readonly slowPercent: number
@@ -62,7 +62,7 @@ export interface FollowerPlan extends Common {
   readonly steps: readonly ProcessStep[]
 }
 
-/** Deletes a topic and creates another one of its name. */
+/** A program that deletes a topic and recreates it under the same name. */
 export interface RecreatorPlan extends Common {
   readonly kind: 'recreator'
   readonly steps: readonly RecreatorStep[]
@@ -76,19 +76,19 @@ export interface CopierPlan extends Common {
 }
 
 interface Step {
-  /** The pause before it. */
+  /** The delay before the step. */
   readonly waitMs: number
 }
 
-/** What can happen to any process. */
+/** The steps that apply to every kind of program. */
 export type ProcessStep = Step &
   (
     | {
         readonly do: 'close'
         readonly what: 'client' | 'part'
-        /** Null for a close without a timeout. */
+        /** The timeout of the close, or null for no timeout. */
         readonly timeoutMs: number | null
-        /** Whether the program has begun a close without a timeout before. */
+        /** Whether this is a second close, made after starting a close without a timeout. */
         readonly again: boolean
       }
     | { readonly do: 'kill' }
@@ -105,20 +105,20 @@ export type ProducerStep =
       readonly records: number
       /** The maximum value length. */
       readonly bytes: number
-      /** With one promise for all records. */
+      /** Whether the records are sent in a single `sendAll` call. */
       readonly together: boolean
       /** After this time the program aborts the send. */
       readonly abortMs: number | null
     })
   | (Step & { readonly do: 'flush' })
 
-/** How long the topic is absent. */
+/** A step of the program that recreates a topic. `goneMs` is how long the topic stays deleted. */
 export type RecreatorStep = ProcessStep | (Step & { readonly do: 'recreate'; readonly goneMs: number })
 
 export type MemberStep =
   | ProcessStep
   | (Step & { readonly do: 'pause'; readonly forMs: number })
-  /** Goes back to an earlier record of a partition. */
+  /** Seeks back to an earlier record of a partition. */
   | (Step & { readonly do: 'seek'; readonly back: number })
 
 /** The hosts of all programs that a run can have. */
@@ -210,7 +210,7 @@ function drawFollower(draw: Draw, shared: Shared, forMs: number): FollowerPlan {
   return { kind: 'follower', name: 'follower-1', ...shared, steps: drawRareSteps(draw, forMs) }
 }
 
-/** A topic that is deleted and created again now and then, with a writer and a group of its own. */
+/** Draws the programs for `RECREATED_TOPIC`: one that occasionally recreates it, a producer and a group. */
 function drawRecreated(draw: Draw, shared: Shared, forMs: number): readonly ProgramPlan[] {
   const protocol = draw.pick(['auto', 'classic', 'consumer'] as const)
   const recreator: RecreatorPlan = {
@@ -229,7 +229,7 @@ function drawRecreated(draw: Draw, shared: Shared, forMs: number): readonly Prog
   ]
 }
 
-/** Two instances, so that one takes over from the other. */
+/** Draws two copiers, so that one can take over from the other. */
 function drawCopiers(draw: Draw, shared: Shared, forMs: number): readonly CopierPlan[] {
   const protocol = draw.pick(['auto', 'classic'] as const)
   return Array.from({ length: draw.between(1, 2) }, (_, at) => ({
@@ -265,7 +265,7 @@ function drawProcessStep(draw: Draw): ProcessStep {
   }
 }
 
-/** Steps for this duration, with pauses of very different lengths. */
+/** Draws enough steps to fill `forMs`, with widely varying delays. */
 function drawSteps<S extends Step>(draw: Draw, forMs: number, next: () => S): readonly S[] {
   const steps: S[] = []
   const meanMs = draw.pick([100, 300])

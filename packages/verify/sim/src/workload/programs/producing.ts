@@ -7,21 +7,24 @@ import type { ClientProcess } from './client-process.ts'
 import type { ProducerPlan, ProducerStep } from './plan.ts'
 import { Program, recordFor } from './program.ts'
 
-/** When a request has its response at the latest, after `requestTimeoutMs`. */
+/** The extra time, beyond `requestTimeoutMs`, within which a request must complete. */
 const ANSWER_MS = 5_000
 const STEADY_MS = 400
-/** Without idempotence each retry may write a batch once more. This is more than the retries within the delivery timeout. */
+/**
+ * An upper bound on the duplicates of a non-idempotent batch. It exceeds the number of retries that fit in the delivery
+ * timeout.
+ */
 const MAX_COPIES = 100_000
-/** What `bufferBytes` counts for a record besides its content. */
+/** The per-record overhead that counts toward `bufferBytes`. */
 const RECORD_BYTES = 300
 
 /** Writes records with the real client, and records the result of each. */
 export class ProducingProgram extends Program<ProducerPlan> {
   private producer: Producer | null = null
-  /** Operations without a result, and the bytes of their values. */
+  /** The pending operations, each with the size of its values in bytes. */
   private readonly open = new Map<Operation, number>()
   private openBytes = 0
-  /** What the producer may hold. */
+  /** The maximum number of bytes that the producer may buffer. */
   private maxBytes = 0
   private sending: Promise<unknown>[] = []
   private count = 0
@@ -30,7 +33,7 @@ export class ProducingProgram extends Program<ProducerPlan> {
     return this.producer
   }
 
-  /** All records have a result by then, whatever the brokers do. */
+  /** The time within which every send must settle, whatever the brokers do. */
   protected get closeMs(): number {
     const { deliveryTimeoutMs, requestTimeoutMs } = this.plan.options
     return deliveryTimeoutMs + requestTimeoutMs + ANSWER_MS + 1_000
@@ -42,7 +45,7 @@ export class ProducingProgram extends Program<ProducerPlan> {
     this.producer = client.producer(loadsFormat ? { ...options, value: this.format(process) } : options)
   }
 
-  /** Bytes as they are, as soon as something was loaded. */
+  /** Returns a format that passes bytes through unchanged, after a simulated loading step. */
   private format(process: ClientProcess): Format<Data> {
     return {
       encode: (value) => Buffer.from(value),
@@ -70,7 +73,10 @@ export class ProducingProgram extends Program<ProducerPlan> {
       )
   }
 
-  /** The cluster works again, so each partition must take a record without a new producer. */
+  /**
+   * Produces until the run ends. Once the cluster has recovered, the existing producer must be able to write to every
+   * partition.
+   */
   protected async runUntilEnd(): Promise<void> {
     while (!this.isQuiet) {
       await this.pause(this.draw.around(STEADY_MS))
@@ -99,7 +105,7 @@ export class ProducingProgram extends Program<ProducerPlan> {
     const producer = this.producer as Producer
     const { bufferBytes } = this.plan.options
     this.checkMemory(producer)
-    // A program that does not wait here decides itself how much memory its records take.
+    // Respect backpressure. The producer's memory is bounded only if the program waits here.
     if (!producer.writable)
       await this.untilKilled(
         this.within(
@@ -116,7 +122,7 @@ export class ProducingProgram extends Program<ProducerPlan> {
       for (let left = step.records; left > 0; left--)
         void this.sendOne(this.draw.pick(this.partitions()), 1, aborting?.signal ?? null, step.bytes)
     this.maxBytes = bufferBytes + step.records * (step.bytes + RECORD_BYTES)
-    // The producer has them when the program looks at its buffer the next time.
+    // Let the queued sends run, so that the next check of the buffer includes their records.
     await this.untilKilled(process.run(async () => undefined))
     if (aborting === null) return
     const { sending } = this
@@ -130,7 +136,7 @@ export class ProducingProgram extends Program<ProducerPlan> {
     })
   }
 
-  /** The buffer may exceed its limit only by what was sent at once. */
+  /** Checks that the buffer exceeds its limit by no more than one burst of sends. */
   private checkMemory({ stats }: Producer): void {
     const bytes = Math.max(stats.bufferedBytes, this.openBytes)
     if (bytes > this.maxBytes)
@@ -170,7 +176,7 @@ export class ProducingProgram extends Program<ProducerPlan> {
     }
     this.deps.begun(operation)
     const records = values.map((value) => recordFor(value, topicPartition))
-    // Of several records some may have left the buffer before the others have a result.
+    // Count only single-record sends. With `sendAll`, some records may leave the buffer before the call settles.
     const size = count === 1 ? (records[0]?.value?.length ?? 0) : 0
     this.open.set(operation, size)
     this.openBytes += size
@@ -180,7 +186,8 @@ export class ProducingProgram extends Program<ProducerPlan> {
         count === 1 && records[0] !== undefined
           ? producer.send(records[0], options).then((one) => [one])
           : producer.sendAll(records, options)
-      // The program uses its memory for something else now. A format may still need the value that it was given.
+      // Overwrite the values, like a program that reuses its buffers. Skip this if a loading format may still need
+      // them.
       if (!this.plan.loadsFormat) for (const { value } of records) (value as Uint8Array).fill(0)
       return sending
     })
@@ -194,14 +201,14 @@ export class ProducingProgram extends Program<ProducerPlan> {
 
   private acknowledged(operation: Operation, sent: readonly SentRecord[]): Operation {
     operation.values.forEach((value, at) => (value.offset = sent[at]?.offset ?? -1))
-    // A broker that detects a duplicate batch need not know its offsets any more.
+    // A broker may acknowledge a duplicate batch without returning its offsets.
     return this.end(
       operation,
       operation.acks === 0 || operation.values.every(({ offset }) => offset >= 0) ? 'ok' : 'info',
     )
   }
 
-  /** A send has failed only if the client is certain that none of its records was written. */
+  /** Records a rejected send. It counts as failed only if the client is certain that no record was written. */
   private failed(operation: Operation, error: unknown): Operation {
     const errors = error instanceof SendAllError ? error.outcomes : [error]
     const isRefused = errors.every((one) => (one as Partial<SendError>).maybeWritten === false)
@@ -218,7 +225,7 @@ export class ProducingProgram extends Program<ProducerPlan> {
     return operation
   }
 
-  /** The promises of a killed process never settle. */
+  /** Waits until the promise settles or the process is killed, since a killed process's promises never settle. */
   private untilKilled(promise: Promise<unknown>): Promise<unknown> {
     const { incarnation } = this.running()
     return Promise.race([promise, new Promise<void>((resolve) => incarnation.atEnd(() => resolve()))])

@@ -8,20 +8,19 @@ import type { TopicSpec } from '../shape.ts'
 import { ClientProcess } from './client-process.ts'
 import type { ProcessStep, ProgramPlan } from './plan.ts'
 
-/** What the programs of a run share. */
 export interface ProgramDeps {
   readonly context: WorkloadContext
   /** The topics that the programs use. */
   readonly topics: readonly TopicSpec[]
-  /** Notes that an operation has begun, and how it has ended. */
+  /** Callbacks that record the start and the outcome of an operation. */
   readonly begun: (operation: Operation) => void
   readonly ended: (operation: Operation) => void
-  /** Not that of a program, which may be killed. */
+  /** A process lifetime that is independent of the programs, which may be killed. */
   readonly incarnation: Incarnation
   readonly ledger: Ledger | null
   /** The values that each group has handled. */
   readonly handled: Map<string, Set<string>>
-  /** Whether the faults have ended: handlers succeed now, and brokers return no errors without a reason. */
+  /** Whether the faults have ended, so that handlers succeed and no more errors are injected into responses. */
   readonly isCalm: () => boolean
   /** Whether the members have handled everything and may end. */
   readonly isOver: () => boolean
@@ -30,20 +29,20 @@ export interface ProgramDeps {
 
 /** A promise may settle this much later than its timeout. */
 const GRACE_MS = 250
-/** The maximum number of connections that one process may open per second: it has a few for each broker, and retries those that fail. */
+/** The maximum number of connections that a process may open per second. Allows for a few per broker, plus retries. */
 const MAX_CONNECTIONS = 60
 
 type CloseStep = Extract<ProcessStep, { do: 'close' }>
 /** A close that may take as long as the client needs. */
 export const ORDERLY: Omit<CloseStep, 'do' | 'waitMs'> = { what: 'client', timeoutMs: null, again: false }
 
-/** The record of a value, as the other clients write it: every third has a key. */
+/** Builds the record for a value in the same way as the other clients: every third record has a key. */
 export function recordFor(value: NewValue, { topic, partition }: TopicPartition): ProducerRecord {
   const [record] = toRecords([value], 0)
   return { topic, partition, key: record?.key ?? null, value: record?.value ?? null }
 }
 
-/** Runs the steps of a plan in one process after the other. */
+/** Runs the steps of a plan, starting a new process whenever the previous one has ended. */
 export abstract class Program<P extends ProgramPlan = ProgramPlan> {
   isDone = false
   protected readonly plan: P
@@ -63,15 +62,18 @@ export abstract class Program<P extends ProgramPlan = ProgramPlan> {
     void this.work().catch((error: unknown) => this.throwInEvent(error))
   }
 
-  /** Continues its work until the run ends. */
+  /** Keeps working after the last step, until the run ends. */
   protected abstract runUntilEnd(): Promise<void>
-  /** Creates what the program uses, in a new process. */
+  /** Creates the program's producer or consumer in a new process. */
   protected abstract begin(client: Client, process: ClientProcess): void
   /** The producer or the consumer. */
   protected abstract readonly part: { close(options?: { readonly timeoutMs?: number }): Promise<void> } | null
   /** How long a close without a timeout may take. */
   protected abstract readonly closeMs: number
-  /** Called when the process has exited. Resolves when all promises of the part have settled, unless it was killed. */
+  /**
+   * Called when the process has exited. After a close, resolves once all promises of the producer or consumer have
+   * settled.
+   */
   protected abstract ended(how: 'closed' | 'killed'): Promise<void>
 
   protected abstract step(step: P['steps'][number]): Promise<void>
@@ -99,7 +101,7 @@ export abstract class Program<P extends ProgramPlan = ProgramPlan> {
     return {}
   }
 
-  /** The running process, or a new one. */
+  /** Returns the running process, starting one if necessary. */
   protected running(): ClientProcess {
     if (this.process !== null) return this.process
     const { name, errorsPer1000 } = this.plan
@@ -145,7 +147,7 @@ export abstract class Program<P extends ProgramPlan = ProgramPlan> {
     }
   }
 
-  /** Closes the process in the way of the step. Nothing of it may be left. */
+  /** Closes the process as the step specifies, and checks that no timer or socket stays open. */
   protected async close({ what, timeoutMs, again }: Omit<CloseStep, 'do' | 'waitMs'>): Promise<void> {
     const { process, client, part } = this
     if (process === null || client === null) return
@@ -160,7 +162,7 @@ export abstract class Program<P extends ProgramPlan = ProgramPlan> {
         limitMs,
         process.run(() => part.close(options)),
       )
-    // A part that was given up may leave a transaction, which the client still tries to end.
+    // A close that timed out may leave an open transaction, so `client.close` needs time to try to end it.
     const isDone = what === 'part' && this.nowUs - begunUs < limitMs * 1_000
     const left = isDone ? 0 : limitMs
     await this.within(
@@ -175,7 +177,7 @@ export abstract class Program<P extends ProgramPlan = ProgramPlan> {
     process.kill()
   }
 
-  /** Follows a promise of the client. It must settle within this time, not counting process pauses. */
+  /** Checks that a promise of the client settles within `limitMs`, not counting process pauses. */
   protected within<T>(what: string, limitMs: number, promise: Promise<T>): Promise<T> {
     const process = this.process as ClientProcess
     let stalledMs = process.stalledMs
@@ -196,7 +198,7 @@ export abstract class Program<P extends ProgramPlan = ProgramPlan> {
     return promise
   }
 
-  /** Ends the run. */
+  /** Ends the run with an invariant violation. */
   protected fail(invariant: string, detail: string): void {
     this.throwInEvent(new Violation(invariant, detail))
   }

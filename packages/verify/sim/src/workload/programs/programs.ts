@@ -12,18 +12,18 @@ import { groupOf, ReadingProgram } from './reading.ts'
 import { RecreatingProgram } from './recreating.ts'
 
 const POLL_INTERVAL_MS = 100
-/** Members must have handled everything this long after the last record. */
+/** The time that members have to catch up after the last record is written. */
 const CATCH_UP_MS = 60_000
-/** The last commits are written by then. */
+/** The time allowed for the final offset commits. */
 const COMMITTED_MS = 3_000
 
 /** Programs that work with the same topics. */
 interface Cohort {
   readonly deps: ProgramDeps
   readonly programs: readonly Program[]
-  /** The groups of its members. */
+  /** The consumer groups that these programs belong to. */
   readonly groups: readonly string[]
-  /** The history of the topic that is deleted and created again. Its records are checked apart from those of the others. */
+  /** The history of `RECREATED_TOPIC`, which is checked separately from the other topics. */
   readonly recreated: { readonly operations: readonly Operation[]; readonly owner: RecreatingProgram } | null
 }
 
@@ -34,7 +34,10 @@ export class Programs {
   private readonly incarnation: Incarnation
   private readonly handled = new Map<string, Set<string>>()
   private readonly cohorts: readonly Cohort[]
-  /** The hosts whose records are written in the order of `send`. Without idempotence a request may arrive after it was given up. */
+  /**
+   * The hosts with idempotent producers, whose records must be in `send` order. Without idempotence, an abandoned
+   * request may still arrive late.
+   */
   private readonly orderly: ReadonlySet<string>
   private isOver = false
 
@@ -57,7 +60,7 @@ export class Programs {
     return this.all.some((program) => !program.isDone && !(program instanceof ReadingProgram))
   }
 
-  /** Called when nothing is written any more. Ends when the members have handled everything and are closed. */
+  /** Called after the last write. Calls `done` when the members have handled every record and closed. */
   finish(client: SimClient, done: () => void): void {
     void this.end(client).then(done, (error: unknown) =>
       client.schedule.post(0, this.incarnation, () => {
@@ -146,7 +149,7 @@ function createProgram(deps: ProgramDeps, plan: ProgramPlan, draw: Draw): Progra
   }
 }
 
-/** The records of an idempotent producer are in the log in the order of `send`, each once. */
+/** Checks that an idempotent producer's records are in the log exactly once, in `send` order. */
 function checkOrder(log: readonly string[], orderly: ReadonlySet<string>, name: string): void {
   const last = new Map<string, number>()
   for (const value of log) {
@@ -159,7 +162,10 @@ function checkOrder(log: readonly string[], orderly: ReadonlySet<string>, name: 
   }
 }
 
-/** The topic that exists in the end has what was acknowledged since its creation, and nothing that was rejected. */
+/**
+ * Checks that the final incarnation of the topic has every record acknowledged since its creation, and no rejected
+ * record.
+ */
 function checkRecreated(
   records: readonly { readonly value: string; readonly at: string }[],
   operations: readonly Operation[],

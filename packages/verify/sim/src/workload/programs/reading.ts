@@ -5,7 +5,7 @@ import type { ClientProcess } from './client-process.ts'
 import type { MemberPlan, MemberStep } from './plan.ts'
 import { ORDERLY, Program } from './program.ts'
 
-/** Every consumer finishes within this time after a close without a timeout. */
+/** The time within which a consumer must finish a close that has no timeout. */
 const CLOSE_MS = 30_000
 const RETRY_MS = 500
 const SCHEMAS = 16
@@ -19,11 +19,11 @@ export function groupOf({ recreated }: MemberPlan): string {
 export class ReadingProgram extends Program<MemberPlan> {
   private consumer: GroupConsumer | null = null
   private reading: Promise<void> = Promise.resolve()
-  /** Whether the group has ever accepted the member. Before that an error of the coordinator ends the consumer. */
+  /** Whether the member has ever joined the group. Until then, a coordinator error stops the consumer. */
   private hasJoined = false
   private isClosing = false
   private busy = 0
-  /** The partitions of which a record is being handled. */
+  /** The partitions for which a handler is currently running. */
   private readonly handling = new Set<string>()
 
   protected get part(): GroupConsumer | null {
@@ -34,7 +34,7 @@ export class ReadingProgram extends Program<MemberPlan> {
     return CLOSE_MS
   }
 
-  /** Bytes as they are, as soon as a schema was loaded: each value needs one of a few. */
+  /** Returns a format that passes bytes through unchanged, but first has to load one of a few schemas. */
   private format(process: ClientProcess): Format<Uint8Array> {
     const loaded = new Set<number>()
     const load = async (schema: number): Promise<void> => {
@@ -88,7 +88,7 @@ export class ReadingProgram extends Program<MemberPlan> {
 
   protected async ended(how: 'closed' | 'killed'): Promise<void> {
     if (how === 'closed') {
-      // A handler that is still at work keeps `run` open.
+      // `run` does not resolve while a handler is still running.
       while (this.busy > 0) await this.pause(100)
       await this.within('the end of its reading', 1_000, this.reading)
     }
@@ -108,7 +108,7 @@ export class ReadingProgram extends Program<MemberPlan> {
       step.do === 'pause'
         ? this.rest(consumer, topicPartition, step.forMs)
         : this.seekBack(consumer, topicPartition, step.back)
-    // It may have lost the partition.
+    // Ignore errors, because the member may have lost the partition.
     await Promise.race([
       moving.catch(() => undefined),
       new Promise<void>((resolve) => process.incarnation.atEnd(() => resolve())),

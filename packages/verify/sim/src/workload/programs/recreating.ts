@@ -7,17 +7,17 @@ const RETRY_MS = 200
 
 /** Repeatedly deletes and recreates a topic. */
 export class RecreatingProgram extends Program<RecreatorPlan> {
-  /** When a topic was there that was not deleted any more; Infinity while it may be missing. */
+  /** The time since which the topic has existed without being deleted, or Infinity while it may be missing. */
   livingSinceUs = Number.POSITIVE_INFINITY
   protected readonly part = null
   protected readonly closeMs = 1_000
 
   protected begin(): void {
-    // It has only the client.
+    // This program needs no producer or consumer.
   }
 
   protected async ended(): Promise<void> {
-    // Nothing is open between the steps.
+    // No calls are pending between steps.
   }
 
   protected async step(step: RecreatorStep): Promise<void> {
@@ -25,7 +25,7 @@ export class RecreatingProgram extends Program<RecreatorPlan> {
     await this.create()
     this.livingSinceUs = Number.POSITIVE_INFINITY
     this.trace(`deletes ${RECREATED_TOPIC}`)
-    // By its id: a request that was abandoned may still be executed when there is a new topic.
+    // Delete by topic ID, so that an abandoned request that arrives late cannot delete the new topic.
     const found = await this.retry(null, (client) =>
       client.admin.describeTopic(RECREATED_TOPIC, { timeoutMs: CALL_MS }),
     )
@@ -51,7 +51,10 @@ export class RecreatingProgram extends Program<RecreatorPlan> {
     this.trace(`has created ${RECREATED_TOPIC}`)
   }
 
-  /** Retries a call until it has succeeded. The error `done` shows that an earlier attempt has, which seemed to fail. Resolves with null then. */
+  /**
+   * Retries a call until it succeeds. Resolves with null on the error `done`, which means that an earlier attempt
+   * succeeded although it seemed to fail.
+   */
   private async retry<T>(done: string | null, call: (client: Client) => Promise<T>): Promise<T | null> {
     for (;;) {
       const process = this.running()

@@ -13,7 +13,7 @@ interface Expected {
   readonly api: Api
   readonly version: number
   readonly id: number
-  /** The error that replaces it; null for none. */
+  /** The error to inject into the response, or null to leave it unchanged. */
   readonly code: ErrorCode | null
 }
 
@@ -29,8 +29,8 @@ const OF_COORDINATORS = [
 const OF_LEADERS = [UNKNOWN_SERVER_ERROR, NOT_LEADER_OR_FOLLOWER, KAFKA_STORAGE_ERROR, LEADER_NOT_AVAILABLE] as const
 
 /**
- * Errors that a broker may return although it has executed the request, and for requests that change nothing also others. Most errors arise in the brokers of
- * a run by themselves; these need faults that no simulated node has.
+ * The errors to inject, by API. They cover faults that simulated nodes do not have. The broker still executes the
+ * request, so APIs that change state list only errors that can follow a successful execution.
  */
 const ERRORS: Readonly<Partial<Record<string, readonly ErrorCode[]>>> = {
   Produce: [
@@ -61,12 +61,12 @@ const ERRORS: Readonly<Partial<Record<string, readonly ErrorCode[]>>> = {
 export interface ResponseErrorOptions {
   /** How many of 1,000 responses are replaced by errors now. */
   readonly errorsPer1000: () => number
-  /** Whether all of these errors are retriable. */
+  /** Whether to inject only retriable errors. */
   readonly hasOnlyRetriableErrors?: boolean
   readonly trace: (text: string) => void
 }
 
-/** Stands between the real client and one connection to a broker, and replaces some responses by errors. */
+/** Intercepts one connection between the real client and a broker, and replaces some responses with errors. */
 export class ResponseErrors {
   private readonly draw: Draw
   private readonly options: ResponseErrorOptions
@@ -78,7 +78,7 @@ export class ResponseErrors {
     this.options = options
   }
 
-  /** The client sends a request. */
+  /** Called when the client sends a request. */
   onRequest(parts: readonly Uint8Array[]): void {
     const { header, value } = decodeRequest(Buffer.concat(parts).subarray(4))
     const { api, apiVersion: version, correlationId: id } = header
@@ -89,7 +89,7 @@ export class ResponseErrors {
     this.expected.push({ api, version, id, code: isReplaced ? this.draw.pick(codes) : null })
   }
 
-  /** The broker has sent bytes. */
+  /** Called with each chunk of bytes from the broker. */
   onResponse(chunk: Uint8Array, deliver: (bytes: Uint8Array) => void): void {
     this.rest = Buffer.concat([this.rest, chunk])
     while (this.rest.length >= 4 && this.rest.length >= 4 + this.rest.readInt32BE(0)) {
@@ -108,13 +108,13 @@ export class ResponseErrors {
     try {
       return Buffer.concat(encodeResponse(api, version, id, withCode(value, code, isWhole)))
     } catch {
-      // This version has no error for the whole request, only for its parts.
+      // This version has no top-level error code, so set the error on the nested entries.
       return Buffer.concat(encodeResponse(api, version, id, withCode(value, code, !isWhole)))
     }
   }
 }
 
-/** Puts the error at the top, or at each part. */
+/** Sets the error code at the top level of a response, or in each of its nested entries. */
 function withCode(value: unknown, code: ErrorCode, isHere: boolean): unknown {
   if (Array.isArray(value)) return value.map((item) => withCode(item, code, true))
   if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return value

@@ -7,7 +7,7 @@ import type { ResponseErrors } from './response-errors.ts'
 export interface SocketEvents {
   readonly sending: (request: readonly Uint8Array[]) => void
   readonly ended: (socket: SimSocket) => void
-  /** Null if the responses of brokers are passed on as they are. */
+  /** The error injector, or null to pass responses through unchanged. */
   readonly errors: ResponseErrors | null
 }
 
@@ -16,7 +16,7 @@ export class SimSocket implements ClientSocket {
   private readonly stream: ByteStream
   private readonly handler: SocketHandler
   private readonly events: SocketEvents
-  /** These functions complete the writes that the stream has not sent yet. */
+  /** The completion callbacks of the writes that the stream has not sent yet. */
   private readonly unsent = new Set<() => void>()
   private isOpen = false
   private isDestroyed = false
@@ -55,7 +55,8 @@ export class SimSocket implements ClientSocket {
 
   private closed(why: string): void {
     this.events.ended(this)
-    // Node completes the writes of a destroyed socket at once, whereas the stream goes on sending for a while.
+    // Complete pending writes immediately, as Node does for a destroyed socket. The simulated stream would keep sending
+    // for a while.
     if (this.isDestroyed) for (const complete of this.unsent) complete()
     const isOrderly = this.isOpen && why.includes('the other side closed')
     if (!isOrderly && !this.isDestroyed) this.handler.failed(new Error(why))

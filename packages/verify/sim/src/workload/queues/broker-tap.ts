@@ -16,13 +16,19 @@ export interface TappedRequest {
   readonly connection: TappedConnection
 }
 
-/** Gets the requests of some APIs. The function that it returns gets the response when the broker writes it, or null if it never does. */
+/**
+ * Observes the requests of selected APIs. For each request it returns a callback, which receives the broker's response,
+ * or null if none is written.
+ */
 export interface TapWatcher {
   readonly apis: readonly Api[]
   read(request: TappedRequest): (response: unknown) => void
 }
 
-/** Observes the connections that a node accepts. Unlike a client, this sees the responses that get lost, and when the broker loses a connection. */
+/**
+ * Observes a node's incoming connections on the broker side. Unlike a client, the tap sees responses that are later
+ * lost, and the moment when the broker loses a connection.
+ */
 export function tapStreams(streams: ByteStreams, incarnation: Incarnation, watcher: TapWatcher): ByteStreams {
   const taps = new Set<Tap>()
   incarnation.atEnd(() => taps.forEach((tap) => tap.end()))
@@ -58,7 +64,7 @@ class Tap implements TappedConnection {
   private readonly ended: () => void
   private readonly requests = new FrameReader((frame) => this.request(frame))
   private readonly responses = new FrameReader((frame) => this.response(frame))
-  /** By correlation id. */
+  /** The callbacks that are waiting for a response, by correlation ID. */
   private readonly waiting = new Map<number, (frame: Uint8Array | null) => void>()
 
   constructor(watcher: TapWatcher, ended: () => void) {

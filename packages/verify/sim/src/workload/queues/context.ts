@@ -3,7 +3,7 @@ import type { SimEnv } from '../client.ts'
 import type { Jobs } from './jobs.ts'
 import type { QueuesPlan } from './plan.ts'
 
-/** What share groups promise. */
+/** The share group guarantees that a run checks. */
 export type QueueInvariant =
   | 'every-record-ends'
   | 'one-lock'
@@ -16,19 +16,19 @@ export type QueueInvariant =
   | 'group-stays'
   | 'queue-progress'
 
-/** What the programs and the checks of a run share. */
+/** The state shared by the programs and checks of a run. */
 export interface QueueContext {
   readonly plan: QueuesPlan
   readonly env: SimEnv
   readonly bootstrap: readonly Address[]
-  /** The wall clock at time 0 of the schedule. */
+  /** The wall-clock time at virtual time 0. */
   readonly epochMs: number
   readonly jobs: Jobs
-  /** Workers no longer let locks expire. */
+  /** Whether workers have stopped letting locks expire on purpose. */
   isCalm: boolean
   readonly trace: (who: string, text: string) => void
-  /** Notes that a rare situation has arisen. */
+  /** Counts an occurrence of a rare situation. */
   readonly count: (what: string) => void
-  /** Ends the run. */
+  /** Ends the run with an invariant violation. */
   readonly fail: (invariant: QueueInvariant, detail: string) => void
 }

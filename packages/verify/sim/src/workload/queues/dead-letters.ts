@@ -4,7 +4,10 @@ import { type Job, mayBeGone } from './jobs.ts'
 import { DEAD_LETTERS, GROUP } from './plan.ts'
 import type { QueueContext } from './context.ts'
 
-/** Reads the dead letters. Each rejected or exhausted record must have one, and no accepted record may. */
+/**
+ * Checks that every record that was rejected or reached the delivery limit has a dead letter, and that no accepted
+ * record has one.
+ */
 export async function checkDeadLetters(context: QueueContext, model: GroupModel, client: Client): Promise<void> {
   const { plan, jobs, fail } = context
   const letters = new Map<Job, number>()

@@ -13,9 +13,12 @@ import { GROUP } from './plan.ts'
 import type { QueueContext } from './context.ts'
 
 const RETRY_US = 200_000
-/** A change waits for the share coordinator. One that is given up early could take effect after its retry. */
+/**
+ * A long timeout for changes, which wait for the share coordinator. A request that timed out early could take effect
+ * after its own retry.
+ */
 const CHANGE_US = 12_000_000
-/** The group or its state is gone already. */
+/** Errors that mean that the group or its state has already been deleted. */
 const ABSENT: ReadonlySet<number> = new Set([ErrorCode.GROUP_ID_NOT_FOUND, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION])
 
 /** Reads and changes the offsets of the share group. Changes are retried until they succeed. */
@@ -33,7 +36,7 @@ export class GroupAdmin {
     client.begin({ wake: () => undefined })
   }
 
-  /** The start offsets that the coordinator can tell now. */
+  /** Returns the start offsets that the coordinator can currently report. */
   async starts(): Promise<ReadonlyMap<JobLog, number>> {
     const response = await this.request(DescribeShareGroupOffsetsApi, { groups: [{ groupId: GROUP, topics: null }] }, 0)
     const starts = new Map<JobLog, number>()

@@ -28,7 +28,10 @@ const RESETS = [AlterShareGroupOffsetsApi, DeleteShareGroupOffsetsApi, DeleteGro
 
 /** The time between two resets of the group's offsets. */
 export interface ResetPeriod {
-  /** Where the group begins. A partition is missing if that is `latest`, and nothing was delivered yet. */
+  /**
+   * The offset at which the group starts in each partition. With `latest`, a partition has no entry until its first
+   * delivery.
+   */
   readonly starts: Map<JobLog, number>
   /** The offsets to which the group was reset. */
   readonly resets: ReadonlyMap<JobLog, number>
@@ -40,7 +43,7 @@ export interface ResetPeriod {
 
 /** Follows the requests and responses of the share group on all brokers, and checks them. */
 export class GroupModel {
-  /** Null from the first request that may reset offsets until the reset has succeeded. */
+  /** The current period, or null while an offset reset may be in progress. */
   period: ResetPeriod | null = null
   /** How many dead letters each record must have. */
   readonly owed = new Map<Job, number>()
@@ -50,16 +53,16 @@ export class GroupModel {
   private periods = 0
   private readonly context: QueueContext
   private readonly sessions = new Map<string, Session>()
-  /** When fetches ended without a response. Each may have used up a delivery of any record. */
+  /** The times of fetches that got no response. Each may have increased the delivery count of any record. */
   private readonly lostFetchesUs: number[] = []
-  /** Since when the deliveries of a record are unknown: its last one, or the time when it was first expected. */
+  /** The time of each record's last known delivery or, if it has had none, the time when it was first expected. */
   private readonly seenUs = new Map<Job, number>()
 
   constructor(context: QueueContext) {
     this.context = context
   }
 
-  /** The group begins at these offsets, and elsewhere where `share.auto.offset.reset` says. */
+  /** Starts a new period at these offsets. Other partitions start according to `share.auto.offset.reset`. */
   begin(resets: ReadonlyMap<JobLog, number> = new Map()): void {
     const { plan, jobs } = this.context
     const defaults = plan.from === 'earliest' ? jobs.logs.map((log) => [log, 0] as const) : []
@@ -68,7 +71,7 @@ export class GroupModel {
     this.period = { starts, resets, states: new Map(), passed: new Set(), sinceUs: this.nowUs }
   }
 
-  /** A partition that is added to a topic which the group has read begins at 0. */
+  /** Registers a new partition. If the group has already read its topic, the partition starts at offset 0. */
   adding(log: JobLog): void {
     const { period, context } = this
     if (context.plan.from === 'earliest' || context.jobs.logsOf(log.topic).some((other) => period?.starts.has(other)))
@@ -79,7 +82,7 @@ export class GroupModel {
     this.seenUs.set(job, this.nowUs)
   }
 
-  /** `termOf` identifies the process of the broker and the leader epoch that it knows. */
+  /** Creates the watcher for one broker. `termOf` identifies the broker's process and its current leader epoch. */
   createWatcher(broker: number, termOf: (log: JobLog) => string): TapWatcher {
     return {
       apis: [ShareFetchApi, ShareAcknowledgeApi, ...RESETS],
@@ -92,7 +95,7 @@ export class GroupModel {
     }
   }
 
-  /** A broker has reported the start offset of a partition. All records before it must be finished. */
+  /** Checks a start offset reported by a broker: all records below it must be finished. */
   reached(period: ResetPeriod, log: JobLog, startOffset: number): void {
     const { plan, fail, count } = this.context
     for (const job of log.jobs) {
@@ -120,7 +123,7 @@ export class GroupModel {
 
   private unseenDeliveries(period: ResetPeriod, job: Job): number {
     const sinceUs = Math.max(period.sinceUs, this.seenUs.get(job) ?? 0)
-    // The lock of a response that is held back can expire before it is written.
+    // If a response is delayed, its acquisition locks can expire before the broker sends it.
     const oldUs = this.nowUs - this.context.plan.lockMs * 900
     const held = [...this.sessions.values()].flatMap(({ calls }) => [...calls]).filter(({ readUs }) => readUs < oldUs)
     return held.length + this.lostFetchesUs.filter((atUs) => atUs >= sinceUs).length
@@ -188,7 +191,7 @@ export class GroupModel {
       this.context.fail('acquired-is-sent', `${call.session.name} gets ${records} records, and allows ${maxRecords}`)
     for (const delivery of deliveries) {
       const { log, offset, job } = delivery
-      // Wherever `latest` was, nothing may be skipped after a delivered record.
+      // Whichever offset `latest` resolved to, the group must not skip any record after a delivered one.
       period.starts.set(log, Math.min(offset, period.starts.get(log) ?? offset))
       this.checkContent(period, delivery)
       if (job === null) continue

@@ -59,12 +59,12 @@ export class JobWriter {
     await this.retry(() => admin.configs.alter([{ type: 'group', name: GROUP, changes }], CALL))
   }
 
-  /** Lets the brokers compact the state of share groups within a run. */
+  /** Configures the share state topic so that it is compacted during a run. */
   async compactState(): Promise<void> {
     await this.retry(() => this.client.admin.alterTopicConfigs(SHARE_STATE_TOPIC, COMPACTED, CALL))
   }
 
-  /** Tries once to write some records to a topic, or with `count` that many to each of its partitions. */
+  /** Writes a few records to a topic, without retries. If `count` is given, writes that many to each partition. */
   async write(topic: JobTopic, count?: number): Promise<void> {
     const { draw } = this
     const all = this.logs.filter((log) => log.topic === topic.name)
@@ -82,7 +82,7 @@ export class JobWriter {
     const log = this.draw.pick(this.logs.filter(({ topic }) => topic === name))
     const before = Math.max(0, acknowledgedEnd(log) - this.draw.pick([0, 2, 10]))
     log.deletedBelow = Math.max(log.deletedBelow, before)
-    // A compacted topic rejects the request.
+    // Ignore errors, because a compacted topic rejects DeleteRecords.
     await this.client.admin.deleteRecords(name, log.partition, before, CALL).then(
       () => this.context.count('records deleted under a share group'),
       () => undefined,
@@ -141,7 +141,7 @@ export class JobWriter {
     await this.retry(() => this.client.admin.createTopic({ name, partitions, configs }, CALL), 'TOPIC_ALREADY_EXISTS')
   }
 
-  /** Retries a call until it has succeeded. The error `done` shows that an earlier attempt has. */
+  /** Retries a call until it succeeds or fails with `done`, which means that an earlier attempt succeeded. */
   private async retry<T>(call: () => Promise<T>, done?: string): Promise<T> {
     for (;;) {
       try {

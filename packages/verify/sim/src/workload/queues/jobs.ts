@@ -5,13 +5,16 @@ export interface Job {
   readonly id: number
   readonly log: JobLog
   readonly key: string
-  /** Null until the broker has acknowledged it. */
+  /** The offset, or null until the broker has acknowledged the record. */
   offset: number | null
-  /** The state of its transaction: `open` until the commit is requested, and for ever after an abort. A record without one is `committed`. */
+  /**
+   * The state of the record's transaction. It is `open` until the commit is requested, and stays `open` after an abort.
+   * Non-transactional records are `committed`.
+   */
   transaction: 'open' | 'committing' | 'committed'
-  /** Whether compaction may remove it. */
+  /** Whether compaction may remove the record. */
   isReplaceable: boolean
-  /** The processes with the real client whose handler has completed it. */
+  /** The processes whose `client.queue` handler has completed this job. */
   readonly handledBy: Set<string>
 }
 
@@ -58,12 +61,12 @@ export class Jobs {
   }
 }
 
-/** Whether the record may have left the log. */
+/** Whether the record may have been compacted away or deleted. */
 export function mayBeGone({ offset, isReplaceable, log }: Job): boolean {
   return isReplaceable || (offset ?? 0) < log.deletedBelow
 }
 
-/** No worker ever completes these jobs, so they use up their deliveries. */
+/** Whether this is a job that no worker ever completes, so that it reaches the delivery limit. */
 export function isPoison({ id }: Job): boolean {
   return id % 17 === 5
 }

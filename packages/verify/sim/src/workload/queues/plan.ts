@@ -4,7 +4,6 @@ export const GROUP = 'work:ers'
 export const DEAD_LETTERS = 'dlq.workers'
 export const SESSION_MS = 3_000
 
-/** A topic with jobs. */
 export interface JobTopic {
   readonly name: string
   readonly partitions: number
@@ -14,17 +13,17 @@ export interface JobTopic {
 
 /** A member of the share group. It starts again whenever its process exits. */
 export interface WorkerPlan {
-  /** Also its host. */
+  /** The worker's name, which is also its host name. */
   readonly name: string
-  /** Whether it uses `client.queue`, or sends requests of its own. */
+  /** Whether the worker uses `client.queue` or sends raw protocol requests. */
   readonly kind: 'client' | 'wire'
-  /** How many records it asks for, or handles at once. */
+  /** How many records the worker fetches or handles at a time. */
   readonly records: number
-  /** Whether a wire worker uses acquire mode 1, if the version of its requests has it. */
+  /** Whether a `wire` worker uses acquire mode 1 (record limit), where the request version supports it. */
   readonly isRecordLimit: boolean
 }
 
-/** How often each step is chosen. */
+/** The relative weight of each kind of step. */
 const STEPS = {
   close: 3,
   kill: 3,
@@ -38,12 +37,14 @@ const STEPS = {
   'delete-group': 1,
 }
 
-/** Something that happens to a worker, a topic or the group. `on` chooses the worker or the topic, modulo their number. */
+/**
+ * An event that affects a worker, a topic or the group. `on` is the index of the worker or topic, modulo their count.
+ */
 export interface QueueStep {
-  /** With `power-cut` all nodes lose their power when the next accept is confirmed. */
+  /** The kind of step. `power-cut` cuts the power of all nodes as soon as a broker next confirms an accepted record. */
   readonly do: keyof typeof STEPS | 'power-cut'
   readonly on: number
-  /** The time before the step. */
+  /** The delay before the step. */
   readonly waitMs: number
 }
 
@@ -53,7 +54,7 @@ export interface QueuesPlan {
   readonly workers: readonly WorkerPlan[]
   readonly steps: readonly QueueStep[]
   readonly lockMs: number
-  /** The percentage of deliveries whose work takes about as long as a lock lasts. */
+  /** The percentage of deliveries whose processing takes about as long as the lock duration. */
   readonly slowPercent: number
   /** How long workers wait for a response. */
   readonly requestTimeoutMs: number

@@ -3,10 +3,13 @@ import type { Job } from './jobs.ts'
 import type { Ack, Delivery, ShareCall } from './share-calls.ts'
 import type { QueueContext } from './context.ts'
 
-/** Clocks drift, and a broker reads its clock once in a turn. */
+/**
+ * The fraction of the lock duration that is guaranteed. Clocks drift, and a broker reads its clock only once per event
+ * loop turn.
+ */
 const LOCK_SHARE = 0.98
 
-/** A delivery, with the time until which its lock certainly lasts unless the session or the leadership ends. */
+/** The acquisition lock of a delivery. It lasts at least until `untilUs`, unless the session or the leadership ends. */
 interface Lock {
   readonly call: ShareCall
   readonly delivery: Delivery
@@ -14,12 +17,15 @@ interface Lock {
   untilUs: number
 }
 
-/** What brokers have said about one record since the offsets of the group were last reset. It checks each new response against that. */
+/**
+ * Tracks what brokers have reported about one record since the last offset reset, and checks each new response against
+ * that history.
+ */
 export class RecordState {
   job: Job | null = null
   /** The highest delivery count. */
   count = 0
-  /** How many requests to accept and to reject it may have succeeded. */
+  /** The number of accept and reject requests for this record that may have succeeded. */
   readonly asked = { accept: 0, reject: 0 }
   /** The acknowledgement that a broker has confirmed, and when. */
   finished: { readonly type: 'accept' | 'reject'; readonly atUs: number } | null = null
@@ -50,13 +56,16 @@ export class RecordState {
     if (delivery.count < min || delivery.count > plan.deliveryLimit)
       fail('delivery-count', `${what} with count ${delivery.count}, not ${min} to ${plan.deliveryLimit}`)
     if (before !== null) this.countRedelivery(call, before)
-    // A response that was held back must not hide a later delivery.
+    // A delayed response must not overwrite the lock of a later delivery.
     if (before === null || this.isLive(lock) || !this.isLive(before)) this.lock = lock
     this.job ??= delivery.job
     this.count = Math.max(this.count, delivery.count)
   }
 
-  /** A broker has read an acknowledgement. The returned function gets the result, if there is one. */
+  /**
+   * Called when a broker reads an acknowledgement. The returned function receives the error code if the broker
+   * responds.
+   */
   acknowledging(call: ShareCall, { type }: Ack): (error: number) => void {
     const own = this.lock?.call.session === call.session && this.isLive(this.lock) ? this.lock : null
     if (own !== null && type !== 'renew') own.untilUs = 0
@@ -109,7 +118,7 @@ export class RecordState {
     if (this.nowUs >= untilUs || session.generation !== call.generation) return false
     if (call.terms.get(log) !== call.termOf(log) || [...session.connections].some(({ isOpen }) => !isOpen)) return false
     const ends = (ack: Ack): boolean => ack.log === log && ack.offset === offset && ack.type !== 'renew'
-    // A later request that acknowledges an earlier delivery of the record hits this one.
+    // A pending acknowledgement for an earlier delivery of the record would also end this lock.
     return ![...session.calls].some((other) => other !== call && other.acks.some(ends))
   }
 
@@ -122,7 +131,7 @@ export class RecordState {
   }
 }
 
-/** Whether a request and the lock belong to the same leadership of the partition. */
+/** Whether the request and the lock belong to the same period of partition leadership. */
 function haveOneLeader(call: ShareCall, { call: other, delivery: { log } }: Lock): boolean {
   const term = call.termOf(log)
   return call.terms.get(log) === term && other.terms.get(log) === term

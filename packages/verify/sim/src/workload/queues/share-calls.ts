@@ -23,22 +23,22 @@ export interface Ack {
   readonly type: AckType
 }
 
-/** An offset that a response has acquired. */
+/** One offset acquired through a ShareFetch response. */
 export interface Delivery {
   readonly log: JobLog
   readonly offset: number
   readonly count: number
-  /** Null if the response has no record at this offset, or only a transaction marker. */
+  /** The delivered job, or null if the response has only a gap or a transaction marker at this offset. */
   readonly job: Job | null
 }
 
 /** The share session of a member on a broker. */
 export interface Session {
   readonly name: string
-  /** Rises whenever the broker may release the member's records without an acknowledgement. */
+  /** A counter that increases whenever the broker may release the member's records without an acknowledgement. */
   generation: number
   readonly connections: Set<TappedConnection>
-  /** The requests without a response. */
+  /** The in-flight requests. */
   readonly calls: Set<ShareCall>
 }
 
@@ -50,7 +50,10 @@ export interface ShareCall {
   readonly session: Session
   readonly generation: number
   readonly acks: readonly Ack[]
-  /** The leadership of each partition on this broker, at that time and now. Locks do not outlast it. */
+  /**
+   * Each partition's leadership period on this broker: `terms` when the request was read, and `termOf` now. Locks end
+   * when the period changes.
+   */
   readonly terms: ReadonlyMap<JobLog, string>
   termOf(log: JobLog): string
 }

@@ -21,7 +21,7 @@ export interface SessionDeps {
   readonly broker: number
 }
 
-/** A record that the worker has, with the acknowledgement that it will send. */
+/** A record that the worker has acquired, and the acknowledgement that it will send. */
 interface Held extends Ack {
   readonly doneUs: number
   renewUs: number
@@ -43,7 +43,7 @@ export class WireSession {
     this.deps = deps
   }
 
-  /** Call it regularly, with the assigned partitions that the broker leads. */
+  /** Sets the assigned partitions that this broker leads. Must be called regularly. */
   want(logs: readonly JobLog[]): void {
     this.wanted = logs
     this.next()
@@ -70,7 +70,10 @@ export class WireSession {
     else this.acknowledge(connection, acks)
   }
 
-  /** The locks are gone. Some acknowledgements are sent all the same, and must not take the records from their new holders. */
+  /**
+   * Starts a new session, which loses all locks. Some stale acknowledgements are still sent, to test that they do not
+   * affect the records' new owners.
+   */
   private restart(): void {
     this.epoch = 0
     this.joined.clear()
@@ -166,7 +169,7 @@ export class WireSession {
   }
 }
 
-/** Consecutive offsets share a batch, which has one type if all are equal. */
+/** Groups consecutive offsets into batches. A batch lists a single type if all its acknowledgements are the same. */
 function toAckBatches(acks: readonly Ack[]): { firstOffset: number; lastOffset: number; acknowledgeTypes: number[] }[] {
   const runs = Map.groupBy(acks, ({ offset }, at) => offset - at).values()
   return Array.from(runs, (run) => {

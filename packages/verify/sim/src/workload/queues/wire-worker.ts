@@ -13,7 +13,10 @@ const TICK_US = 100_000
 const CLOSE_US = 1_000_000
 const REJOIN: ReadonlySet<number> = new Set([ErrorCode.UNKNOWN_MEMBER_ID, ErrorCode.FENCED_MEMBER_EPOCH])
 
-/** A member that sends its own requests: heartbeats to the coordinator, and a share session with each leader. */
+/**
+ * A member that uses raw protocol requests. It sends heartbeats to the coordinator and keeps a share session with each
+ * leader.
+ */
 export class WireWorker implements Worker {
   readonly incarnation: Incarnation
   private readonly context: QueueContext
@@ -23,7 +26,7 @@ export class WireWorker implements Worker {
   private readonly newSession: (broker: number) => WireSession
   private assigned: readonly JobLog[] = []
   private epoch = 0
-  /** Infinity while a heartbeat is in flight. */
+  /** The time of the next heartbeat, or Infinity while one is in flight. */
   private heartbeatUs = 0
   private isClosing = false
 
@@ -66,7 +69,7 @@ export class WireWorker implements Worker {
       memberId: client.name,
       memberEpoch: isClosing ? -1 : this.epoch,
       rackId: null,
-      // With the subscription the assignment comes again, which may have been in a lost response.
+      // Sending the subscription makes the coordinator resend the assignment, in case a response was lost.
       subscribedTopicNames: this.context.plan.topics.map(({ name }) => name),
     }
     this.heartbeatUs = Number.POSITIVE_INFINITY

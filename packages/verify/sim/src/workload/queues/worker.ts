@@ -6,7 +6,7 @@ import type { QueueContext } from './context.ts'
 /** One process of a member of the share group. */
 export interface Worker {
   readonly incarnation: Incarnation
-  /** Acknowledges what it has finished, leaves the group and exits. */
+  /** Acknowledges the finished records, leaves the group and exits. */
   close(): void
 }
 
@@ -14,7 +14,7 @@ export interface Worker {
 export interface Verdict {
   readonly type: 'accept' | 'release' | 'reject'
   readonly workMs: number
-  /** Whether it lets the lock expire, if it can. */
+  /** Whether the worker tries to let the lock expire. */
   readonly stalls: boolean
 }
 

@@ -7,7 +7,7 @@ import { WireWorker } from './wire-worker.ts'
 import type { Worker } from './worker.ts'
 
 const S = 1_000_000
-/** A worker that has vanished keeps its connections open for this time. */
+/** How long the connections of a vanished worker stay open. */
 const VANISHED_US = 8 * S
 
 /** The members of the share group. Each is started again when it exits. */

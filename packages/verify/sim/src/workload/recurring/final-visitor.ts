@@ -11,7 +11,7 @@ import { VisitorOffsets } from './visitor-offsets.ts'
 
 const RETRY_US = 50_000
 
-/** Reads everything in the recurring topics when they do not change any more, and the offsets that were committed for them. */
+/** Reads all records and committed offsets of the repeatedly recreated topics, once they have stopped changing. */
 export class FinalVisitor implements Role {
   private readonly client: SimClient
   private readonly topics: RecurringTopics
@@ -24,7 +24,7 @@ export class FinalVisitor implements Role {
   }
 
   wake(): void {
-    // It has a timer of its own.
+    // Nothing to do: this role runs on its own timer.
   }
 
   private async readAll(): Promise<void> {

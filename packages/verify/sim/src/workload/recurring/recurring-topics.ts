@@ -19,11 +19,11 @@ type OperationFields = Pick<Operation, 'kind' | 'topic'> & Partial<Operation>
 
 /** The topics of a run that are deleted and created again, and their history. */
 export class RecurringTopics {
-  /** The first topic is never deleted. */
+  /** The topic names. The first topic is never deleted. */
   readonly names: readonly string[]
-  /** From then on no topic is deleted, but missing ones are created. */
+  /** The time after which topics are no longer deleted. Missing topics are still created. */
   readonly calmFromUs: number
-  /** Apart from the history of the other clients, because a name does not identify a topic. */
+  /** The operations on these topics. They are kept out of the main history, where a name identifies a single topic. */
   readonly history: Operation[] = []
   private offsets = 0
   private marks = 0
@@ -38,17 +38,17 @@ export class RecurringTopics {
     return this.names.flatMap((name) => view.partitionsOf(name))
   }
 
-  /** An offset that no other commit has, so that a response shows where it comes from. */
+  /** Returns a unique offset to commit, so that a fetched offset can be traced to its commit. */
   newOffset(): number {
     return ++this.offsets
   }
 
-  /** A setting that no other topic has. */
+  /** Returns a unique setting value that identifies one creation of a topic. */
   newMark(): string {
     return String(++this.marks)
   }
 
-  /** How often something rare has happened, for the paths in a report. */
+  /** Counts the rare situations that occurred, for the run's report. */
   pathCounts(): Readonly<Record<string, number>> {
     const count = (which: (one: Operation) => boolean): number =>
       this.history.filter((one) => one.outcome === 'ok' && which(one)).length
@@ -91,7 +91,7 @@ export interface PartitionRef extends TopicPartition {
   readonly topicId?: Uuid
 }
 
-/** Names the partition in one of both ways. */
+/** Refers to a partition by topic ID or by topic name. */
 export function toPartitionRef({ topic, topicId, partition }: PartitionView, byId: boolean): PartitionRef {
   return byId ? { topic, partition, topicId } : { topic, partition }
 }

@@ -12,7 +12,10 @@ const TIMEOUT_MS = 5_000
 /** The first version of DeleteTopics with topic ids. */
 const IDS_SINCE = 6
 
-/** Deletes topics and creates others with their names. Two of these clients work at the same time, so each may delete what the other one has created. */
+/**
+ * Deletes and recreates topics. Two of these clients run concurrently, so each may delete a topic that the other
+ * created.
+ */
 export class TopicChanger extends TransactionalRole {
   private readonly topics: RecurringTopics
 
@@ -31,7 +34,7 @@ export class TopicChanger extends TransactionalRole {
     const name = missing ?? draw.pick(topics.names)
     if (missing !== undefined || nowUs >= topics.calmFromUs || name === topics.names[0])
       return this.create(connection, name)
-    // Without a pause between them the requests are often decided in the same turn.
+    // Send both requests without a delay, so that the controller often handles them in the same event loop turn.
     const both = [this.delete(connection, name)]
     if (draw.chance(70)) both.push(this.create(connection, name))
     await Promise.all(both)

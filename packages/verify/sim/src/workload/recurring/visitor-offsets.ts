@@ -9,11 +9,11 @@ import { findPartitionResponse, byTopic, toPartitionRef, type RecurringTopics } 
 
 /** The group that commits offsets for recurring topics. It has no members. */
 const GROUP = 'visitors'
-/** The versions with topic names and with topic ids. */
+/** The API version ranges that use topic names and topic IDs. */
 const COMMIT = { named: [2, 9], byId: [10, 10] } as const
 const FETCH = { named: [8, 9], byId: [10, 10] } as const
 
-/** Commits and fetches the offsets of a group without members. Each commit has an offset of its own. */
+/** Commits and fetches the offsets of a group without members. Each commit uses a unique offset. */
 export class VisitorOffsets {
   readonly coordinator: Coordinator
   private readonly client: SimClient
@@ -25,7 +25,7 @@ export class VisitorOffsets {
     this.coordinator = new Coordinator(client, GROUP)
   }
 
-  /** Commits offsets of several topics, of which one may be gone. Sometimes a second request follows at once on the same connection. */
+  /** Commits offsets for several topics, one of which may have been deleted. Sometimes pipelines a second request. */
   async commit(views: readonly PartitionView[]): Promise<void> {
     const { draw } = this.client
     const connection = this.coordinator.connection()
@@ -70,7 +70,10 @@ export class VisitorOffsets {
     if (response === null || errors.includes(ErrorCode.NOT_COORDINATOR)) coordinator.invalidate()
   }
 
-  /** Fetches the committed offsets of these partitions. Returns whether all of them are known. `final` means that no topic changes any more. */
+  /**
+   * Fetches the committed offsets of these partitions, and returns whether all are known. `final` means that the topics
+   * have stopped changing.
+   */
   async fetch(views: readonly PartitionView[], byId: boolean, final = false): Promise<boolean> {
     const { client, topics, coordinator } = this
     const connection = coordinator.connection()
@@ -84,7 +87,7 @@ export class VisitorOffsets {
       topics: asked.map(({ partitions, ...topic }) => ({ ...topic, partitionIndexes: partitions })),
     }
     const invokedUs = client.nowUs
-    // Otherwise the offsets of transactions that are about to end may be missing.
+    // Without `requireStable`, offsets from transactions that are about to complete could be missing.
     const request = { groupId: '', topics: [], groups: [group], requireStable: true }
     const response = await sendRequest(connection, OffsetFetchApi, byId ? FETCH.byId : FETCH.named, request)
     const [fields] = response?.groups ?? []

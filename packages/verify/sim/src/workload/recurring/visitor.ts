@@ -20,13 +20,13 @@ import { VisitorOffsets } from './visitor-offsets.ts'
 const COMMIT_PERCENT = 80
 /** The percentage of transactions that stay open for a while after their last request, so that more of them overlap. */
 const LATE_PERCENT = 30
-/** The versions of Produce and Fetch with topic names that support all codecs, and those with topic ids. */
+/** The Produce and Fetch version ranges that use topic names and topic IDs. All support every codec. */
 const PRODUCE = { named: [7, 12], byId: [13, 13] } as const
 const FETCH_NAMED_SINCE = 10
 
 type Answered = FetchResponse['responses'][number]['partitions'][number]
 
-/** Writes, reads, and commits offsets and transactions in topics that may be deleted and created again at any time. */
+/** Produces, fetches, commits offsets and runs transactions on topics that may be recreated at any time. */
 export class Visitor extends TransactionalRole {
   private readonly topics: RecurringTopics
   private readonly offsets: VisitorOffsets
@@ -52,7 +52,7 @@ export class Visitor extends TransactionalRole {
     const { draw } = client
     const views = topics.viewsOf(client)
     if (views.length === 0) return client.view.invalidate()
-    // When no topic is deleted any more, every partition has its turn soon.
+    // Once deletions have stopped, visit the partitions round-robin so that each is reached soon.
     const isCalm = client.nowUs >= topics.calmFromUs
     const view = isCalm ? (views[this.turn++ % views.length] as PartitionView) : draw.pick(views)
     if (isCalm) return this.write(view).then(() => this.read(view))
@@ -89,7 +89,7 @@ export class Visitor extends TransactionalRole {
     topics.end(client, operation, response?.responses[0]?.partitionResponses[0]?.errorCode)
   }
 
-  /** Fetches all partitions of one leader in a session, which lasts longer than the topics. */
+  /** Fetches all partitions of one leader, in a fetch session that outlives topic deletions. */
   private async read({ leader }: PartitionView): Promise<void> {
     const { client, topics } = this
     const connection = client.connectionTo(leader)
@@ -140,7 +140,10 @@ export class Visitor extends TransactionalRole {
     )
   }
 
-  /** Writes a value and commits an offset in one transaction. Those of two clients overlap, and commit offsets of the same partitions. */
+  /**
+   * Writes a value and commits an offset in one transaction. The transactions of two clients overlap and commit offsets
+   * for the same partitions.
+   */
   private async transact(producer: TransactionalProducer, view: PartitionView): Promise<void> {
     const { client, topics, offsets } = this
     const { coordinator } = offsets

@@ -12,7 +12,10 @@ import {
   WORKER_GROUP,
 } from './ledger.ts'
 
-/** Longer than any run, so that a step is written exactly once, and only the restore can end an open transfer. */
+/**
+ * A timeout longer than any run, so that each record is written exactly once and only a restore can end an open
+ * transaction.
+ */
 const TIMEOUT_MS = 600_000
 const RETRY_MS = 300
 const KEYS = 4

@@ -1,8 +1,11 @@
-// What the applications of a run with restores have written, and the invariants of a restored cluster.
+// Tracks what the applications wrote in a restore scenario, and checks the invariants of the restored cluster.
 import { assertInvariant } from '../../invariants/assert-invariant.ts'
 
 export const COMPACTED_STEPS = 'compacted-steps'
-/** One writer sends to these topics, one record after the other, so every consistent cut has a prefix of its steps. */
+/**
+ * The topics to which a single writer sends records ("steps") one at a time. Any consistent snapshot must therefore
+ * contain a prefix of the steps.
+ */
 export const STEP_TOPICS = ['plain', 'tiered', COMPACTED_STEPS] as const
 /** Each transfer is a transaction across these topics. */
 export const TRANSFER_TOPICS = ['debits', 'tiered-credits'] as const
@@ -26,13 +29,16 @@ export interface Transfer {
   outcome: 'committed' | 'aborted' | 'unknown'
 }
 
-/** What was acknowledged at some time. A later restore point must have it. */
+/** The writes acknowledged up to some moment. Any later restore point must contain them. */
 export interface Acknowledged {
   readonly steps: number
   readonly transfers: readonly Transfer[]
 }
 
-/** What a client reads from a cluster without running applications. Offsets are by partition of `plain`. */
+/**
+ * The contents of a cluster, read while no application is running. Offsets are indexed by partition of the topic
+ * `plain`.
+ */
 export interface Content {
   /** Committed records. */
   readonly rows: readonly Row[]
@@ -71,7 +77,7 @@ export class Ledger {
     return transfer
   }
 
-  /** Checks that the content is a consistent cut with at least `required`, and forgets what came after that cut. */
+  /** Checks that `content` is a consistent snapshot that includes `required`, then forgets all later writes. */
   rewindTo(content: Content, required: Acknowledged): void {
     assertInvariant(
       content.steps >= required.steps,

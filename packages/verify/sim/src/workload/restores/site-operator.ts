@@ -29,7 +29,7 @@ const CONFIGS: Readonly<Record<string, Record<string, string>>> = {
 
 /** Administers and reads one cluster of a run with restores. Each call is retried until it succeeds. */
 export class SiteOperator {
-  /** The last failure, for the message of a call that never succeeds. */
+  /** The most recent failure, which is reported if a call never succeeds. */
   failure = 'no call has failed'
   readonly process: ClientProcess
   readonly client: Client
@@ -55,7 +55,7 @@ export class SiteOperator {
     await this.retry(() => this.client.admin.deleteTopic(name).catch(ignoring(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)))
   }
 
-  /** Returns the time of the new restore point. */
+  /** Takes a restore point and returns its time. */
   async backUp(): Promise<number> {
     return (await this.retry(() => this.client.admin.backUpCluster())).takenAt
   }
@@ -75,7 +75,7 @@ export class SiteOperator {
       const ends = await this.ends(['plain'])
       for (const [group, offsets] of Object.entries(await this.groupOffsets())) {
         if (offsets.join() === ends.join()) continue
-        // A transactional consumer commits only with records, so it can stay before the markers at the end of a log.
+        // A transactional consumer commits only when it has records, so its offset can stop short of trailing markers.
         if (hasMarkers && group === 'copierOffsets' && (await this.followLastRecords(offsets, ends))) continue
         throw new Error(`${group} are ${offsets.join()}, not ${ends.join()}`)
       }
@@ -100,12 +100,13 @@ export class SiteOperator {
     })
   }
 
-  /** Reads all records once. It rejects while a transaction is open. */
+  /** Reads all records, without retries. Rejects if a transaction is open. */
   async readRows(): Promise<Row[]> {
     const partitions = this.topics.flatMap((topic) => PARTITIONS.map((partition) => ({ topic, partition })))
     const [open] = await this.client.admin.transactions.openIn(partitions)
     if (open !== undefined) throw new Error(`a transaction is open: ${JSON.stringify(open)}`)
-    // A leader counts a transaction as ended before its marker is replicated.
+    // Also check the last stable offsets, because a leader reports a transaction as ended before its marker is
+    // replicated.
     const ends = await this.client.admin.partitionOffsets(partitions, 'latest')
     const stable = await this.client.admin.partitionOffsets(partitions, 'last-stable')
     if (stable.includes(null) || stable.join() !== ends.join())

@@ -6,7 +6,7 @@ import { DEAD_LETTER_TOPIC, MAX_MESSAGE_BYTES, TARGET_PARTITIONS } from './plan.
 export const SERIAL_HEADER = 'serial'
 const DEAD_LETTER_HEADER_PREFIX = '__connect.errors.'
 
-/** What a program schedules. */
+/** The content of a scheduled record. */
 export interface Content {
   readonly dueMs: number
   readonly key: string | null
@@ -17,16 +17,16 @@ export interface Content {
 
 /** A call of `send` or `cancel`. */
 export interface Change {
-  /** Its position among all calls. */
+  /** The sequence number of the call. */
   readonly serial: number
   readonly id: string
   readonly producer: string
-  /** Null for a cancellation. */
+  /** The scheduled content, or null for a cancellation. */
   readonly content: Content | null
   readonly sentMs: number
   /** `failed` is a definite rejection, or an aborted transaction. */
   outcome: 'unknown' | 'acknowledged' | 'failed'
-  /** Infinity unless it was acknowledged, with its transaction if it has one. */
+  /** When the call (and its transaction, if any) was acknowledged, or Infinity if it was not. */
   acknowledgedMs: number
 }
 
@@ -34,8 +34,11 @@ type Scheduled = Change & { readonly content: Content }
 type Headers = Pick<ConsumedRecord, 'headers'>
 
 /**
- * What programs have scheduled, replaced and cancelled, and the invariants of the delivery. All times are true times. A program changes an ID only when
- * the outcome of its previous change is known, so the changes of an ID are in the log in the order of their calls.
+ * Tracks the records that programs schedule, replace and cancel, and checks the delivery invariants. All times are free
+ * of clock skew.
+ *
+ * A program changes a schedule ID only after it knows the outcome of the previous change, so each ID's changes are in
+ * the log in call order.
  */
 export class ScheduleLedger {
   readonly changes: Change[] = []
@@ -61,7 +64,7 @@ export class ScheduleLedger {
     if (outcome === 'acknowledged') change.acknowledgedMs = this.nowMs()
   }
 
-  /** The send of a record in any of the three topics. */
+  /** Finds the `send` call behind a record of the schedule, target or dead letter topic. */
   find({ headers }: Headers): Scheduled {
     const serial = text(headers.find(({ key }) => key === SERIAL_HEADER)?.value ?? null)
     const change = this.changes[Number(serial ?? Number.NaN)]
@@ -69,7 +72,7 @@ export class ScheduleLedger {
     return change
   }
 
-  /** A broker has appended a record to the target or its dead letter topic. Whether its transaction commits does not matter. */
+  /** Called when a broker appends a record to the target or dead letter topic, even if the transaction later aborts. */
   appended(record: Headers): void {
     const change = this.find(record)
     const earlyMs = change.content.dueMs - this.nowMs()
@@ -82,7 +85,10 @@ export class ScheduleLedger {
     )
   }
 
-  /** Checks all committed records of the target and its dead letter topic, when no record waits that is due before `endMs`. Returns counts of what has happened. */
+  /**
+   * Checks all committed records of the target and dead letter topics, and returns counts of the outcomes. Call this
+   * once no record due before `endMs` is still pending.
+   */
   check(records: readonly ConsumedRecord[], endMs: number): Record<string, number> {
     const copies = Map.groupBy(records, (record) => this.find(record))
     const scheduled = this.changes.filter(isScheduled)
@@ -121,7 +127,7 @@ export class ScheduleLedger {
     )
   }
 
-  /** `records` are in the order of their offsets within each partition. */
+  /** Checks the delivery order. `records` must be in offset order within each partition. */
   private checkOrder(records: readonly ConsumedRecord[]): void {
     const ties = new Map<string, Scheduled[]>()
     for (const record of records) {

@@ -16,7 +16,7 @@ import {
 const RETRY_MS = 300
 const TARGET_CONFIGS = {
   'max.message.bytes': String(MAX_MESSAGE_BYTES),
-  // The checks need every record, also after the target has become compacted.
+  // Prevent actual compaction: the checks need every record, even after the target becomes a compacted topic.
   'min.compaction.lag.ms': String(1e15),
 }
 
@@ -29,7 +29,7 @@ export interface ScheduleOperatorDeps {
 
 /** Administers and reads the topics of a run with scheduled records. */
 export class ScheduleOperator {
-  /** The last failure, for the message of a call that never succeeds. */
+  /** The most recent failure, which is reported if a call never succeeds. */
   failure = 'no call has failed'
   private readonly deps: ScheduleOperatorDeps
   private readonly client: Client
@@ -53,7 +53,7 @@ export class ScheduleOperator {
     if (replicas !== null) await this.create({ name: SCHEDULE_TOPIC, assignments: [replicas], configs })
   }
 
-  /** Gives small segments to a schedule topic that a send creates. */
+  /** Configures small segments for the schedule topic if it is created implicitly by a send. */
   async configureSchedule(): Promise<void> {
     if (this.deps.plan.replicas !== null) return
     await this.retry(() => this.client.admin.alterTopicConfigs(SCHEDULE_TOPIC, this.compaction))
@@ -71,7 +71,7 @@ export class ScheduleOperator {
     await steps[kind]().catch((error: unknown) => trace(`${kind} fails: ${String(error)}`))
   }
 
-  /** Waits until no record waits that is due before `endMs`. Resolves with the records of the schedule topic. */
+  /** Waits until no record due before `endMs` is still pending, and returns the schedule topic's records. */
   awaitDrained(endMs: number): Promise<readonly ConsumedRecord[]> {
     const { ledger } = this.deps
     return this.retry(async () => {
@@ -92,7 +92,7 @@ export class ScheduleOperator {
     })
   }
 
-  /** Rejects while the topic has an open transaction. */
+  /** Reads a topic. Rejects if it has an open transaction. */
   private async read(topic: string): Promise<ConsumedRecord[]> {
     const { client } = this
     const ends = await client.admin.topicOffsets(topic, 'latest')

@@ -11,12 +11,18 @@ export const PROGRAMS_HOST = 'programs'
 export type OperatorStep =
   /** Another replica becomes the leader of the schedule topic. */
   | { readonly kind: 'move-leader'; readonly atUs: number }
-  /** The target begins or ceases to decompress batches. While it does, it rejects large records that already wait. */
+  /**
+   * Toggles whether the target topic decompresses batches. While it does, it rejects large records that are already
+   * scheduled.
+   */
   | { readonly kind: 'switch-codec'; readonly atUs: number }
-  /** From then on the target rejects records without a key. */
+  /** Makes the target topic compacted, so that it rejects records without a key. */
   | { readonly kind: 'compact-target'; readonly atUs: number }
 
-/** Hits the leader of the schedule topic at the first delivery after `atUs`, while its transaction is open. Random faults seldom hit that moment. */
+/**
+ * A fault that hits the schedule topic's leader during the first delivery transaction after `atUs`. Random faults
+ * rarely hit that moment.
+ */
 export interface DeliveryFault {
   readonly kind: 'kill' | 'power-cut' | 'pause' | 'isolate'
   readonly atUs: number
@@ -25,11 +31,11 @@ export interface DeliveryFault {
 
 /** The programs, the operator and the faults of a run with scheduled records. */
 export interface SchedulesPlan {
-  /** The replicas of the schedule topic, the leader first. Null if the first send creates it. */
+  /** The schedule topic's replicas, leader first, or null if the first send creates the topic. */
   readonly replicas: readonly number[] | null
   /** `delete.retention.ms` of the schedule topic. */
   readonly tombstoneMs: number
-  /** The mean time between two new schedule IDs, or groups of them. */
+  /** The mean interval between new schedule IDs (or batches of IDs). */
   readonly pauseMs: number
   readonly transactionPercent: number
   readonly steps: readonly (OperatorStep | DeliveryFault)[]

@@ -5,7 +5,10 @@ import type { ClientProcess } from '../programs/client-process.ts'
 import { type Change, type Content, type ScheduleLedger, SERIAL_HEADER } from './ledger.ts'
 import { MAX_MESSAGE_BYTES, type SchedulesPlan, TARGET, TARGET_PARTITIONS } from './plan.ts'
 
-/** The shortest delay of the records that are never due in a run. A clock that is wrong by days or years would release them. */
+/**
+ * The minimum delay for records that must never become due during a run. A broker that trusted a badly wrong clock
+ * would deliver them.
+ */
 export const DISTANT_MS = 3_600_000
 const PRODUCER = { lingerMs: 0, requestTimeoutMs: 2_000, deliveryTimeoutMs: 5_000 }
 const TRANSACTION_TIMEOUT_MS = 3_000
@@ -13,7 +16,7 @@ const TRANSACTION_TIMEOUT_MS = 3_000
 const MIN_TASKS = 10
 const MAX_RUNNING_TASKS = 20
 const MAX_CHANGES_OF_ID = 4
-/** Many due times are multiples of this, so that records of different calls have the same. */
+/** Many due times are rounded to multiples of this, so that records from different calls are due together. */
 const GRID_MS = 500
 
 export interface ProgramsDeps {
@@ -24,7 +27,7 @@ export interface ProgramsDeps {
   readonly trace: (text: string) => void
 }
 
-/** A call that is about to be made. `content` is called at that moment, and returns null for a cancellation. */
+/** A planned `send` or `cancel`. `content` is evaluated when the call is made, and returns null for a cancellation. */
 interface Call {
   readonly id: string
   readonly content: () => Content | null
@@ -74,7 +77,7 @@ export class SchedulingPrograms {
     this.isStopping = true
   }
 
-  /** Schedules several records with one key and due time. */
+  /** Schedules several records with the same key and due time. */
   private async scheduleTie(): Promise<void> {
     const { draw } = this.deps
     const shared = { dueMs: this.drawDueMs(), key: this.drawKey(), partition: null }
@@ -90,7 +93,7 @@ export class SchedulingPrograms {
     for (let count = 0; count < MAX_CHANGES_OF_ID; count++) {
       const cancels = count > 0 && draw.chance(40)
       const [change] = await this.write([{ id, content: () => (cancels ? null : this.drawContent()) }])
-      // A write with an unknown outcome may still arrive after the next one.
+      // Stop after an unknown outcome, because that write could still arrive after the next one.
       if (change === undefined || change.outcome === 'unknown' || this.isStopping || draw.chance(35)) return
       if (change.outcome === 'acknowledged') dueMs = change.content?.dueMs ?? 0
       const spreadMs = draw.pick([3, 10, 40, 300])
@@ -99,7 +102,10 @@ export class SchedulingPrograms {
     }
   }
 
-  /** Replaces a record in a transaction that is open at its due time, so that the scheduler reads the record before it can see the replacement. */
+  /**
+   * Replaces a record in a transaction that stays open past the record's due time, so that the scheduler reads the
+   * original before the replacement is visible.
+   */
   private async replaceAcrossDueTime(): Promise<void> {
     const { process, draw } = this.deps
     const id = this.newId()
@@ -110,7 +116,10 @@ export class SchedulingPrograms {
       await this.write([{ id, content: () => this.drawContent() }], dueMs + draw.between(1, 100))
   }
 
-  /** Resolves when the calls have ended. With `openUntilMs` they prefer a transaction, which stays open until then. A transaction that cannot begin makes none. */
+  /**
+   * Makes the calls and waits for them. With `openUntilMs`, uses a transaction if possible and keeps it open until that
+   * time. If the transaction cannot begin, no calls are made.
+   */
   private async write(calls: readonly Call[], openUntilMs = 0): Promise<readonly Change[]> {
     const { plan, draw } = this.deps
     const transactional = openUntilMs > 0 || draw.chance(plan.transactionPercent) ? this.idle.shift() : undefined
@@ -185,14 +194,14 @@ export class SchedulingPrograms {
   private drawContent(): Content {
     const { draw } = this.deps
     const key = draw.chance(15) ? null : this.drawKey()
-    // It fits with compression, which the target may remove. So only the broker can tell that it is too large.
+    // An oversized value fits while it is compressed. Only the broker can reject it, if the target decompresses it.
     const value = `value ${draw.between(0, 1e6)}`.padEnd(draw.chance(10) ? MAX_MESSAGE_BYTES + 1 : 0)
     return {
       dueMs: this.drawDueMs(),
       key,
       value: draw.chance(5) ? null : value,
       partition: draw.chance(15) ? draw.between(0, TARGET_PARTITIONS - 1) : null,
-      // Earlier than any wrong clock, so that no broker rejects it.
+      // The timestamp is earlier than any skewed clock, so no broker rejects it as being in the future.
       timestamp: draw.chance(10) ? draw.between(1, 1e6) : null,
     }
   }

@@ -8,11 +8,11 @@ import type { Site } from './site.ts'
 import type { WorkerMachine } from './worker-machine.ts'
 import type { Writer } from './writer.ts'
 
-/** The faults of the cluster. */
+/** Injects faults into the cluster. */
 export interface Brokers {
   killOne(forMs: number): void
   cutPower(forMs: number): void
-  /** Starts an empty cluster with a copy of the bucket, and moves the site to it. */
+  /** Starts an empty cluster with a copy of the bucket, and redirects the application to it. */
   replace(): void
 }
 

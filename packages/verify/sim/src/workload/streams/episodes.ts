@@ -7,7 +7,7 @@ import { type Episode, PRICES, type WorkerFault } from './plan.ts'
 import type { WorkerMachine } from './worker-machine.ts'
 import { isStream } from './writer.ts'
 
-/** A request begins with its length. */
+/** The position of the API key in a request, after the length prefix. */
 const API_KEY_AT = 4
 const TWO_DAYS_MS = 2 * 86_400_000
 const QUICK_COMPACTION = {
@@ -17,7 +17,10 @@ const QUICK_COMPACTION = {
   'delete.retention.ms': '0',
 }
 
-/** The things that happen to a running application. The next one can begin while it is still recovering. */
+/**
+ * The faults and changes that a running application goes through. An episode can begin while the application is still
+ * recovering from the previous one.
+ */
 export class Episodes {
   private readonly deps: EpisodeDeps
   private readonly losses: Losses
@@ -74,7 +77,6 @@ export class Episodes {
     }
   }
 
-  /** Writes some rounds of records. */
   async write(rounds: number): Promise<void> {
     const { writer, process, draw } = this.deps
     for (let round = 0; round < rounds; round++) {
@@ -84,8 +86,8 @@ export class Episodes {
   }
 
   /**
-   * Injects a fault while records are written. A random time would rarely hit the milliseconds of a commit or a
-   * restore, so the fault closely follows a round of records, or a write of a task or a standby to its disk.
+   * Injects a fault just after a round of records, or just after a task or standby writes to disk. A fault at a random
+   * time would rarely hit the few milliseconds of a commit or restore.
    */
   private async interrupt(machine: WorkerMachine, fault: () => Promise<void>): Promise<void> {
     const { draw, process, plan } = this.deps
@@ -135,7 +137,7 @@ export class Episodes {
     await this.disturb(machine, draw.pick(['kill', 'power-cut', 'close-client']))
   }
 
-  /** A Produce request is held up until the next owner of its task has written newer results. */
+  /** Delays a worker's Produce request until the task's next owner has written newer results. */
   private async cutDuringCommit(): Promise<void> {
     const { site, process, judge, plan, client, machines } = this.deps
     await judge.settle()
@@ -154,11 +156,12 @@ export class Episodes {
     await process.sleep(2 * plan.sessionTimeoutMs)
     for (const heal of cuts) heal()
     await judge.settle()
-    // With this guarantee the program has no windows, and further records could hide an overwritten result.
+    // Check now, because later records could hide an overwritten result. At-least-once programs have no windows to wait
+    // for.
     if (plan.guarantee === 'atLeastOnce') await process.sleep(2_000).then(() => judge.resultsAgree())
   }
 
-  /** Replaces one worker after another by the next version of the program. */
+  /** Performs a rolling upgrade to the next version of the program. */
   private async upgrade(): Promise<void> {
     const { program, machines, draw, judge } = this.deps
     await judge.started()
@@ -176,7 +179,10 @@ export class Episodes {
     return () => schedule.resume(incarnation)
   }
 
-  /** The brokers are down for longer than `idle`. Then one producer delivers its buffer well after the others. */
+  /**
+   * Takes the brokers down for longer than the `idle` timeout. Afterwards, one producer flushes its buffer much later
+   * than the others.
+   */
   private async outage(): Promise<void> {
     const { writer, brokers, draw, process, plan } = this.deps
     await this.write(4)
@@ -190,8 +196,8 @@ export class Episodes {
   }
 
   /**
-   * The workers keep running, with state and snapshots that are ahead of the restore point. One may be absent until the
-   * changelogs have passed the offsets of its state again.
+   * Restores the cluster while the workers keep running, so their state and snapshots are ahead of the restore point.
+   * The `absent` worker stays away until the changelogs have grown past its stored offsets again.
    */
   private async restore(absent: WorkerMachine | null): Promise<void> {
     const { client, writer, brokers, draw, process, judge, plan } = this.deps
@@ -211,7 +217,10 @@ export class Episodes {
     absent?.start()
   }
 
-  /** A new partition holds back the watermark only once the workers have found it, so the other partitions wait. */
+  /**
+   * Adds an input partition. Writes pause until the workers discover it, because only then does it hold back the
+   * watermark.
+   */
   private async growInput(): Promise<void> {
     const { writer, draw, judge } = this.deps
     const topic = draw.pick(writer.topics.filter(isStream))
@@ -225,7 +234,7 @@ export class Episodes {
     await writer.send(round.filter((record) => !first.includes(record)))
   }
 
-  /** Keys get a value in their old partition, and then one in their new partition. */
+  /** Grows the global table's topic. Keys are written first to their old partition, then to their new one. */
   private async growGlobal(): Promise<void> {
     const { writer } = this.deps
     await writer.send(writer.drawPrices())
@@ -233,7 +242,7 @@ export class Episodes {
     await writer.send(writer.drawPrices())
   }
 
-  /** The worker is paused, so that it fetches the old and the new values together. */
+  /** Grows the global table's topic while a worker is paused, so that it fetches old and new values together. */
   private async growGlobalWhileFollowed(machine: WorkerMachine): Promise<void> {
     const { writer, judge } = this.deps
     await judge.settle()
@@ -256,7 +265,7 @@ export class Episodes {
     await judge.settle()
   }
 
-  /** No worker can start while the topic is missing. */
+  /** Recreates the global table's topic. No worker can start while the topic is missing. */
   private async recreateGlobal(): Promise<void> {
     const { writer, judge } = this.deps
     await judge.settle()

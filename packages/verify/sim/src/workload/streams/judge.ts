@@ -19,7 +19,7 @@ export interface JudgeDeps {
 
 const POLL_MS = 500
 const TIMEOUT_MS = 40_000
-/** This is longer than any chain of windows in a program. */
+/** A clock jump that is long enough to close any chain of windows in a program. */
 const IDLE_MS = 48 * 3_600_000
 
 /** Compares what the workers have computed with what the topics of the cluster contain. */
@@ -33,7 +33,7 @@ export class Judge {
     this.client = client
   }
 
-  /** Waits until all workers run, have committed all records, and have the present content of their global table. */
+  /** Waits until all workers are running, have committed all records, and have an up-to-date global table. */
   async settle(): Promise<void> {
     await this.eventually('workers-catch-up', async () => this.findStartingWorker() ?? this.findLag())
     if (this.deps.inputs.includes(PRICES))
@@ -64,7 +64,7 @@ export class Judge {
     return this.eventually('workers-close', async () => machines.find(({ process }) => process !== null)?.host ?? null)
   }
 
-  /** Each copy of a store on a disk must have exactly the changelog records before its position. */
+  /** Checks that each store on the machine's disk matches its changelog up to the stored position. */
   async checkState(machine: WorkerMachine, isCurrent: (state: State) => boolean): Promise<void> {
     const { site, process, program } = this.deps
     const disk = machine.disk.mount({ wait: () => Promise.resolve() })
@@ -84,7 +84,7 @@ export class Judge {
     }
   }
 
-  /** Resolves when `findProblem` returns null, and violates the invariant if that takes too long. */
+  /** Waits until `findProblem` returns null. Reports a violation of `invariant` on timeout. */
   async eventually(invariant: string, findProblem: () => Promise<string | null>): Promise<void> {
     const { process } = this.deps
     for (const deadline = process.now() + TIMEOUT_MS; ; await process.sleep(POLL_MS)) {
@@ -146,7 +146,7 @@ export class Judge {
     const [start = 0, end = 0] = [state.position.begins?.[store], state.position.changelogs[store]]
     const topic = `${this.deps.program.app.name}-${store}-changelog`
     const records = await collect(this.client.consumer({ assign: [{ topic, partition }], until: 'end' }))
-    // The copy of a deleted topic stays on a disk until its task runs there again.
+    // Skip the local state of a deleted topic, which stays on disk until its task runs on that machine again.
     const topicId = this.client.cachedMetadata(topic)?.topicId
     if ((state.position.topicIds[topic] ?? topicId) !== topicId) return null
     const toText = (bytes: Uint8Array | null): string | null => bytes && Buffer.from(bytes).toString('latin1')
@@ -167,7 +167,7 @@ interface Entry<T = unknown> {
   readonly value: T
 }
 
-/** Describes the first key whose last change differs from its entry, or returns null. */
+/** Describes the first key whose table entry differs from its last changelog record, or returns null. */
 function compareTables(changes: readonly Entry[], entries: readonly Entry[]): string | null {
   for (const { key } of [...changes, ...entries]) {
     const [expected, found] = [changes, entries].map((all) => all.findLast((one) => one.key === key)?.value ?? null)

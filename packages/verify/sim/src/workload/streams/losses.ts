@@ -14,7 +14,7 @@ export class Losses {
     this.write = write
   }
 
-  /** While an input or an internal topic is deleted, the tasks of one worker move to the others. */
+  /** Deletes and undeletes an input or internal topic. In between, one worker's tasks move to the others. */
   async undelete(machine: WorkerMachine): Promise<void> {
     const { client, draw, process, program, writer } = this.deps
     const internal = program.internalTopics.map(({ name }) => name)
@@ -53,7 +53,10 @@ export class Losses {
     })
   }
 
-  /** The topic returns without its last records, and new ones take their offsets while a worker is stopped. */
+  /**
+   * Undeletes the global table's topic without its last records. New records reuse their offsets while a worker is
+   * stopped.
+   */
   async undeleteGlobal(machine: WorkerMachine): Promise<void> {
     const { client, writer, judge } = this.deps
     await client.admin.backUpCluster()

@@ -1,13 +1,13 @@
 import type { Draw } from '@millrace/base'
 
-/** The compacted topic of a global table that changes, and that is only queried. */
+/** The compacted topic behind a global table that changes during the run and is used only for queries. */
 export const PRICES = 'prices'
 
 /** The faults of one worker. `close-client` closes its client without closing the worker first. */
 export const WORKER_FAULTS = ['kill', 'power-cut', 'wipe', 'stop', 'close-client', 'pause', 'cut'] as const
 const BROKER_FAULTS = ['kill-broker', 'power-cut-of-brokers'] as const
 const GLOBAL_CHANGES = ['grow-global', 'grow-global-during-load', 'recreate-global', 'cut-for-days'] as const
-/** In every eighth seed of these themes, things are lost and come back. */
+/** Plan overrides for every eighth seed of these themes, in which a topic, disk or machine is temporarily lost. */
 const LOSSES: Partial<Record<Theme, Partial<StreamsPlan>>> = {
   faults: { pattern: 'window', episodes: ['undelete-after-restart'] },
   'foreign keys': { episodes: ['undelete', 'return-after-weeks'] },
@@ -47,7 +47,7 @@ export interface StreamsPlan {
   readonly lateMs: number
   readonly hasGlobalTables: boolean
   readonly isRepartitioned: boolean
-  /** The number of each worker's disk. Workers with the same number share their state directory. */
+  /** The disk number of each worker. Workers with the same number share a state directory. */
   readonly disks: readonly number[]
   readonly standbys: number
   readonly hasSnapshots: boolean
@@ -75,7 +75,8 @@ const THEMES = {
     pattern: 'repartition',
     episodes: drawEpisodes(draw, WORKER_FAULTS, 2).toSpliced(1, 0, 'grow-input'),
   }),
-  // A partition whose task is down while it is idle can have late records, so only here do partitions become idle.
+  // Only this theme lets partitions become idle. With worker faults, a partition could become idle while its task is
+  // down, and its records would then be late.
   outage: (draw: Draw) => ({
     idleMs: 6_000,
     pattern: 'keyBy.*window',
@@ -85,7 +86,7 @@ const THEMES = {
   restore: (draw: Draw) => ({ episodes: drawEpisodes(draw, WORKER_FAULTS, 2).toSpliced(1, 0, 'restore') }),
 }
 
-/** Consecutive seeds take the themes in turn. */
+/** The themes that consecutive seeds cycle through. */
 export const THEME_NAMES = Object.keys(THEMES) as readonly Theme[]
 
 export function drawStreams(seed: number, draw: Draw): StreamsPlan {

@@ -7,7 +7,7 @@ import { ClientProcess } from '../programs/client-process.ts'
 export class Site {
   /** How far the wall clocks of the workers have jumped. */
   skippedMs = 0
-  /** How far the `clock` option of the workers, which closes the windows of idle inputs, has jumped. */
+  /** How far the workers' `clock` option has jumped. That clock closes the windows of idle inputs. */
   idleMs = 0
   /** How many of 1,000 responses to the workers are replaced by retriable errors. */
   errorsPer1000 = 0
@@ -44,7 +44,7 @@ export class Site {
     return process
   }
 
-  /** Separates a host from all brokers, and returns the function that ends this. */
+  /** Cuts a host off from all brokers. Returns a function that reconnects it. */
   cut(host: string): () => void {
     const { network } = this
     const links = this.bootstrap.flatMap((broker) => [[host, broker.host] as const, [broker.host, host] as const])
@@ -57,7 +57,7 @@ export class Site {
     for (const host of hosts) for (const broker of this.bootstrap) this.network.breakStreams(host, broker.host)
   }
 
-  /** From now on the names of the brokers lead to another cluster. */
+  /** Points the brokers' host names at another cluster. */
   moveTo(network: Network): void {
     this.disconnect()
     for (const host of this.hosts) this.cut(host)

@@ -2,7 +2,7 @@ import type { Draw } from '@millrace/base'
 import type { SnapshotStorage } from '../../../../../sdk/streams/test/model/index.ts'
 import type { ClientProcess } from '../programs/client-process.ts'
 
-/** The snapshot storage that all workers share. It is slow, and a call can fail before or after its effect. */
+/** The snapshot storage that all workers share. It is slow, and a call can fail before or after it takes effect. */
 export class SnapshotBucket {
   private readonly objects = new Map<string, Uint8Array>()
   private readonly draw: Draw

@@ -29,13 +29,13 @@ interface Running {
   readonly process: ClientProcess
   readonly client: Client
   readonly mount: Disposable
-  /** This is null until the worker has started. */
+  /** The worker, or null until it has started. */
   worker: Worker | null
 }
 
 /** Runs one real worker after another on the same disk. */
 export class WorkerMachine {
-  /** A worker that stops with this error stays down, and violates no invariant. */
+  /** Matches an error that is currently tolerated. A worker that stops with it stays down without failing the run. */
   expectedError: RegExp | null = null
   readonly host: string
   readonly disk: MemoryDisk
@@ -57,7 +57,7 @@ export class WorkerMachine {
     return this.running?.process ?? null
   }
 
-  /** Starts a worker unless one runs. A start that fails with a retriable error is repeated, as by a supervisor. */
+  /** Starts a worker unless one is running. Like a supervisor, retries a start that fails with a retriable error. */
   start(): void {
     if (this.running !== null) return
     const { site, draw, failed } = this.deps
@@ -84,7 +84,7 @@ export class WorkerMachine {
     const { app } = this.deps.program
     process.run(run).catch((error: unknown) => {
       if (this.expectedError?.test(String(error)) === true) return this.kill()
-      // An old worker stops if it gets a task whose steps the new version has changed.
+      // An old worker stops when it receives a task that the new version has changed. Restart it with the new version.
       if (app === this.deps.program.app || !String(error).includes('A newer version')) return failed(error)
       this.kill()
       this.start()
@@ -104,7 +104,10 @@ export class WorkerMachine {
     running.process.run(async () => running[what]?.close()).catch(this.deps.failed)
   }
 
-  /** Resolves after so many writes to the databases that `counts` selects. Only the last call resolves. */
+  /**
+   * Resolves after `count` writes to the databases that `counts` selects. A new call supersedes the previous one, which
+   * then never resolves.
+   */
   afterWrites(count: number, counts: (database: string) => boolean): Promise<void> {
     let left = count
     return new Promise((resolve) => {

@@ -23,7 +23,10 @@ const PARTITIONS = 2
 const KEYS = ['a', 'b', 'c', 'd', 'u0', 'u1', 'u2']
 /** The model expects that these tables do not change while streams look them up. */
 const CONSTANT_TOPICS = ['t2', RATES]
-/** A task assumes for 100 ms that a partition without records still has none. */
+/**
+ * How long table versions are written before the records that look them up. This exceeds the 100 ms for which a task
+ * assumes that an empty partition is still empty.
+ */
 const VERSION_LEAD_MS = 150
 const DAY_MS = 86_400_000
 
@@ -31,7 +34,7 @@ export function isStream(topic: string): boolean {
   return topic === 's0' || topic === 's1'
 }
 
-/** Creates and writes the inputs. Their event times are a month old, and pass much faster than the time of the run. */
+/** Creates and fills the input topics. Event times start a month in the past and advance much faster than the clock. */
 export class Writer {
   acked = 0
   readonly topics: readonly string[]
@@ -53,7 +56,7 @@ export class Writer {
     this.eventTime = deps.process.wallMs() - 30 * DAY_MS
   }
 
-  /** Every partition gets a record before the workers start, because an empty one is idle at once. */
+  /** Creates the topics and writes a record to each partition, because an empty partition would be idle immediately. */
   async prepare(): Promise<void> {
     for (const topic of this.topics) await this.create(topic, PARTITIONS)
     const constant = this.topics.filter((topic) => CONSTANT_TOPICS.includes(topic))
@@ -78,7 +81,7 @@ export class Writer {
     return Array.from({ length: 10 }, (_, at) => this.drawRecord(PRICES, `p${this.firstPrice + at}`))
   }
 
-  /** A key may have moved, so every partition gets its tombstone. */
+  /** Deletes the oldest price key. Every partition gets the tombstone, because the key may have changed partitions. */
   drawDeletion(): InputRecord[] {
     const tombstone = { ...this.drawRecord(PRICES, `p${this.firstPrice++}`), value: null }
     return Array.from({ length: this.partitionCounts.get(PRICES) ?? 0 }, (_, partition) => ({
@@ -87,7 +90,7 @@ export class Writer {
     }))
   }
 
-  /** The versions of `asOf` are written before the records that look them up. */
+  /** Sends the records. Table versions for `asOf` go first, ahead of the records that look them up. */
   async send(records: readonly InputRecord[]): Promise<void> {
     const producer = (this.producer ??= this.client.producer({ lingerMs: 0 }))
     const versions = records.filter(({ topic }) => topic === 'versions')

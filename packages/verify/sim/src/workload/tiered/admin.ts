@@ -24,7 +24,7 @@ export class TieredAdmin {
     this.draw = new Draw(context.env.random.fork('administration'))
   }
 
-  /** Creates a topic whenever it is missing, and after the faults resumes its uploads. It never returns. */
+  /** Recreates the topic whenever it is missing, and resumes its uploads after the faults. Never returns. */
   async maintain(topic: TieredTopic): Promise<void> {
     const { name, partitions, replicas, configs } = topic
     for (;;) {
@@ -67,7 +67,7 @@ export class TieredAdmin {
     ])
     requested.set(name, Math.max(before, requested.get(name) ?? 0))
     const deletion = this.admin.deleteRecords(state.topic, state.partition, before, CALL)
-    // A former leader may still serve a deleted topic of this name.
+    // The result is ambiguous if a stale leader may still serve a deleted topic with the same name.
     const isUnambiguous = !context.checks.all.some(
       ({ log, isDeleted }) => isDeleted && log.name === name && log.watches.size > 0,
     )
@@ -76,7 +76,7 @@ export class TieredAdmin {
       model.goneBelow = Math.max(model.goneBelow, before)
   }
 
-  /** The number of replicas changes too, so that a cluster of three brokers gets new replicas. */
+  /** Reassigns a partition. The replica count varies, so that even a three-broker cluster creates new replicas. */
   private async reassign({ log }: TierModel, topic: TieredTopic): Promise<void> {
     const { draw, admin } = this
     const free = [...this.context.brokers]
@@ -90,7 +90,7 @@ export class TieredAdmin {
     await this.attempt('elects preferred leaders', admin.electLeaders('preferred', undefined, CALL))
   }
 
-  /** Tiering that is switched off is mostly switched on again, sometimes at once. */
+  /** Toggles tiered storage. After disabling it, usually re-enables it, sometimes immediately. */
   private async switchTiering(model: TierModel): Promise<void> {
     if (model.isTiered) {
       await this.alter(model, { 'remote.storage.enable': 'false', 'remote.log.delete.on.disable': 'true' })
@@ -100,7 +100,7 @@ export class TieredAdmin {
     await this.alter(model, { 'remote.storage.enable': 'true' })
   }
 
-  /** Without uploads, local retention must equal total retention. */
+  /** Toggles uploads. While they are disabled, local retention must equal total retention. */
   private switchCopying(model: TierModel): Promise<boolean> {
     return model.settings.get(COPY_DISABLED) === 'true'
       ? this.alter(model, { [COPY_DISABLED]: 'false', ...drawLocalRetention(this.draw) })

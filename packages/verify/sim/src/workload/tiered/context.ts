@@ -3,7 +3,7 @@ import type { Machines } from '../machines.ts'
 import type { SimEnv } from '../client.ts'
 import type { TieredPlan } from './plan.ts'
 
-/** What the programs of a run with tiered storage share. */
+/** The state shared by the programs of a tiered storage run. */
 export interface TieredContext {
   readonly plan: TieredPlan
   readonly env: SimEnv
@@ -11,7 +11,7 @@ export interface TieredContext {
   readonly brokers: readonly number[]
   readonly checks: TierChecks
   readonly counts: { acked: number; valuesRead: number }
-  /** The faults have ended, and the programs come to an end. */
+  /** Whether the faults have ended, so that the programs should finish. */
   isCalm: boolean
   readonly trace: (who: string, text: string) => void
 }

@@ -4,7 +4,7 @@ import type { TopicSpec } from '../shape.ts'
 
 const S = 1_000_000
 
-/** How often each step is chosen. Those that start with `bucket-` are outages. */
+/** The relative weight of each kind of step. The `bucket-` steps are outages of the object store. */
 const STEP_WEIGHTS = {
   'delete-records': 4,
   reassign: 5,
@@ -37,13 +37,13 @@ export interface TieredPlan {
   readonly steps: readonly TieredStep[]
 }
 
-/** The steps happen in the last five sixths of `horizonUs`. */
+/** Draws a plan whose steps fall in the last five sixths of `horizonUs`. */
 export function drawTiered(draw: Draw, shape: Omit<TopicSpec, 'name' | 'partitions'>, horizonUs: number): TieredPlan {
   const topics = [false, true].map((isVolatile) => ({
     ...shape,
     name: isVolatile ? 'volatile' : 'archive',
     partitions: draw.pick([1, 1, 2]),
-    // An unclean election can lose a marker, and its transaction then stays open.
+    // Avoid transactions with unclean elections, which can lose a marker and leave its transaction open.
     isTransactional: shape.isUnclean !== true && draw.chance(isVolatile ? 25 : 70),
     isVolatile,
     configs: {
@@ -61,7 +61,7 @@ export function drawTiered(draw: Draw, shape: Omit<TopicSpec, 'name' | 'partitio
   return { topics, bucket: drawBucket(draw), steps: steps.toSorted((a, b) => a.atUs - b.atUs) }
 }
 
-/** Total retention, which is never below local retention. */
+/** Draws the total retention settings, which are never below local retention. */
 export function drawRetention(draw: Draw): Record<string, string> {
   return draw.chance(50)
     ? { 'retention.ms': String(draw.pick([5_000, 12_000])) }

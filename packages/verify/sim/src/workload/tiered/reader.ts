@@ -13,15 +13,15 @@ const [, FETCH_VERSION] = FetchApi.versions
 const [, LIST_VERSION] = ListOffsetsApi.versions
 
 /**
- * A consumer that replays all partitions and searches in them. It takes leaders and their epochs from the committed metadata, so that no
- * stale leader can excuse a response.
+ * A consumer that replays all partitions and looks up offsets in them. It takes leaders and epochs directly from the
+ * committed metadata, so a wrong response can never be blamed on a stale leader.
  */
 export class TieredReader {
   private readonly context: TieredContext
   private readonly client: SimClient
   private readonly isolationLevel: 0 | 1
   private readonly positions = new Map<TierModel, number>()
-  /** Null for a reader without fetch sessions. */
+  /** The fetch sessions by broker, or null if this reader uses none. */
   private readonly sessions: ReadonlyMap<number, ClientFetchSession> | null
   private readonly partitionMaxBytes: number
 
@@ -46,7 +46,7 @@ export class TieredReader {
     return this.context.checks.living.filter((model) => (this.positions.get(model) ?? -1) < model.log.end)
   }
 
-  /** Reads and jumps around until the faults end. */
+  /** Reads and seeks at random until the faults end. */
   async roam(): Promise<void> {
     const { context, client, positions } = this
     const { draw } = client
@@ -62,7 +62,7 @@ export class TieredReader {
     }
   }
 
-  /** Reads every partition from its log start to its end, after a search in each has succeeded. */
+  /** Looks up an offset in every partition, then reads each from its log start to its end. */
   async readAll(): Promise<void> {
     const { client, positions } = this
     for (const model of this.context.checks.living) {
@@ -86,7 +86,10 @@ export class TieredReader {
       : record.timestamp + draw.between(-1, 1)
   }
 
-  /** Continues at the result. The request has no topic ID, so it goes only to a leader that knows this topic. */
+  /**
+   * Looks up a timestamp and seeks to the result. ListOffsets has no topic ID, so it is sent only to a leader that
+   * knows the current incarnation of the topic.
+   */
   private async lookUp(model: TierModel, timestamp: number): Promise<boolean> {
     const { topic, partition, leader } = model.log.state
     const connection = this.client.connectionTo(leader)

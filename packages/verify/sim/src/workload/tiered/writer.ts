@@ -46,7 +46,7 @@ export class TieredWriter {
     process.kill()
   }
 
-  /** Each acknowledged record must be at its offset in the committed log of a topic of this name. */
+  /** Checks that each acknowledged record is committed at its offset in some incarnation of its topic. */
   checkAcknowledged(): void {
     for (const { topic, partition, offset, name } of this.acked) {
       const incarnations = this.context.checks.all.filter(({ log }) => log.name === `${topic}-${partition}`)
@@ -62,7 +62,7 @@ export class TieredWriter {
     }
   }
 
-  /** Some transactions span several segments. */
+  /** Writes one transaction, which may span several segments. */
   private transact(producer: Producer): Promise<void> {
     const { draw, process } = this
     return producer.transaction(async (transaction) => {

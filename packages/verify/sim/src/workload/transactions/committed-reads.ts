@@ -18,11 +18,13 @@ import { fetchFrom } from '../fetch-request.ts'
 import { readFetched } from '../fetched.ts'
 import { sendRequest } from './transactional-producer.ts'
 
-/** The first version that returns the high watermark to every client and supports all codecs, and the last one with topic names. */
+/**
+ * The usable Fetch versions: those that return the high watermark to every client, support all codecs and use topic
+ * names.
+ */
 const FETCH_VERSIONS = [10, 12] as const
 const READ_COMMITTED = 1
 
-/** What a fetch of committed records returned. */
 export interface CommittedResponse {
   readonly values: readonly CommittedValue[]
   readonly next: number
@@ -50,7 +52,7 @@ export async function readCommitted(
   return { values, next, lastStableOffset, highWatermark }
 }
 
-/** Like {@link readCommitted}, but reads on after a short response that has only markers and aborted records. */
+/** Like {@link readCommitted}, but keeps fetching if a response has only markers and aborted records. */
 export async function readNextValues(
   client: SimClient,
   view: PartitionView,
@@ -67,13 +69,16 @@ export async function readNextValues(
 /** The batches in a response that a `read_committed` consumer uses. */
 interface CommittedBatches {
   readonly committed: readonly Uint8Array[]
-  /** The number of all records in the response, with those that are skipped. */
+  /** The total number of records in the response, including skipped ones. */
   readonly records: number
   /** The offset after the last batch. */
   readonly next: number
 }
 
-/** Skips the records of aborted transactions as Kafka's consumers do: from the first offset in the list up to the abort marker of the producer. */
+/**
+ * Filters out aborted records as Kafka's consumers do, from each aborted transaction's first offset to its abort
+ * marker.
+ */
 export function committedBatches(
   { records, abortedTransactions }: FetchResponse['responses'][number]['partitions'][number],
   from: number,

@@ -8,13 +8,13 @@ import { sendRequest, TransactionalProducer, type TransactionalOptions } from '.
 import { TransactionalRole } from './transactional-role.ts'
 
 export const COPIER_GROUP = 'copiers'
-/** The transactional id of all instances. */
+/** The transactional ID that all copier instances share. */
 export const COPIER_ID = 'copier'
 const PAUSE_MEAN_US = 400_000
-/** The first version of OffsetFetch that can wait for stable offsets, and the last one with a single group. */
+/** OffsetFetch v7 is the only version that supports stable offsets and still takes a single group. */
 const STABLE_VERSIONS = [7, 7] as const
 
-/** Copies committed transfers into another topic, and commits its offsets in the same transactions, so that the copy has each of them once. */
+/** Copies committed transfers to another topic exactly once, by committing its offsets in the same transactions. */
 export class Copier extends TransactionalRole {
   private readonly ledger: Ledger
   private readonly options: TransactionalOptions
@@ -37,7 +37,7 @@ export class Copier extends TransactionalRole {
     const { client, producer, ledger, options } = this
     const accounts = client.view.partitionsOf(TRANSFERS_TOPIC).length
     if (accounts === 0 || client.view.partitionsOf(COPIES_TOPIC).length < accounts) return client.view.invalidate()
-    // Only after this instance has fenced the one before it, no other offsets are committed.
+    // Refetch the offsets after fencing the previous instance, which could commit until then.
     if (await producer.prepare()) this.positions = null
     this.positions ??= await stableOffsets(client, this.group, accounts)
     if (this.positions === null) return
@@ -49,7 +49,7 @@ export class Copier extends TransactionalRole {
     this.positions = transaction.outcome === 'committed' ? next : null
   }
 
-  /** Returns the next positions, or null if there is nothing to copy or a copy was not written. */
+  /** Copies a round of records. Returns the next positions, or null if there was nothing to copy or a write failed. */
   private async copy(transaction: LedgerTransaction, positions: readonly number[]): Promise<readonly number[] | null> {
     const { client, producer } = this
     const next = [...positions]
@@ -67,7 +67,7 @@ export class Copier extends TransactionalRole {
   }
 }
 
-/** The committed offsets of the copiers, when no open transaction can change them. Returns null if they are not known. */
+/** Fetches the copiers' stable committed offsets, or returns null if they are unavailable. */
 export async function stableOffsets(
   client: SimClient,
   group: Coordinator,

@@ -41,7 +41,7 @@ export class LedgerReader extends TransactionalRole {
   }
 }
 
-/** Reads everything once when all transactions have ended, and the offsets of the copiers. */
+/** Reads all records and the copiers' offsets after every transaction has ended. */
 export class FinalLedgerReader implements Role {
   private readonly client: SimClient
   private readonly ledger: Ledger
@@ -53,7 +53,7 @@ export class FinalLedgerReader implements Role {
   }
 
   wake(): void {
-    // It has a timer of its own.
+    // Nothing to do: this role runs on its own timer.
   }
 
   private async readAll(): Promise<void> {

@@ -21,22 +21,25 @@ const S = 1_000_000
 const RETRY_US = 50_000
 /** How long a request of an open transaction is retried before the transaction is aborted. */
 const RETRY_TIMEOUT_US = 8 * S
-/** The percentage of requests of which a duplicate arrives late, on another connection. */
+/** The percentage of requests that are sent again later on another connection, as delayed duplicates. */
 const DUPLICATE_PERCENT = 5
 const TRANSACTION_KEY = 1
 
-/** The versions of the protocol without and with an epoch for each transaction (KIP-890). */
+/** The API versions before and after KIP-890, which bumps the epoch for every transaction. */
 const OLD = { produce: [3, 11], endTxn: [0, 4], offsets: [3, 4] } as const
 const NEW = { produce: [12, 12], endTxn: [5, 5], offsets: [5, 5] } as const
 /** The first version of Produce that allows zstd. */
 const ZSTD_SINCE = 7
-/** The first version with which a producer keeps its id (KIP-360), and the last one that clients use to add partitions. */
+/**
+ * The first InitProducerId version that lets a producer keep its ID (KIP-360), and the last AddPartitionsToTxn version
+ * for clients.
+ */
 const KEEPS_ID_SINCE = 3
 const CLIENT_ADDS_UNTIL = 3
 
 export interface TransactionalOptions {
   readonly transactionalId: string
-  /** Whether the epoch rises with each transaction, and partition leaders add their partitions. */
+  /** Whether to use KIP-890: every transaction bumps the epoch, and leaders add partitions to it implicitly. */
   readonly raisesEpoch: boolean
   readonly timeoutMs: number
   readonly codec: Codec
@@ -49,7 +52,7 @@ interface Identity {
 
 const NOBODY: Identity = { producerId: -1, producerEpoch: -1 }
 
-/** The producer is fenced, or its transaction has ended without it. Everything else is retried. */
+/** Errors that mean that the producer is fenced or its transaction has already ended. All others are retried. */
 const FINAL: ReadonlySet<number> = new Set([
   ErrorCode.PRODUCER_FENCED,
   ErrorCode.INVALID_PRODUCER_EPOCH,
@@ -58,8 +61,11 @@ const FINAL: ReadonlySet<number> = new Set([
 ])
 
 /**
- * A transactional producer, as in Kafka's clients. It retries every request until it gets a response. Duplicates of some requests arrive late, on other connections.
- * An old client cannot be protected from a late EndTxn, so it gets a new epoch after each request without a response.
+ * A transactional producer, as in Kafka's clients. It retries every request until it gets a response, and sends delayed
+ * duplicates of some on other connections.
+ *
+ * Without KIP-890, a delayed EndTxn could end the wrong transaction, so the producer then requests a new epoch after
+ * any lost response.
  */
 export class TransactionalProducer {
   private readonly client: SimClient
@@ -67,13 +73,13 @@ export class TransactionalProducer {
   private readonly coordinator: Coordinator
   private readonly echoes: Connections
   private identity: Identity | null = null
-  /** A request of the current epoch may still be in flight. */
+  /** Whether a request of the current epoch may still be in flight. */
   private isUnsure = false
-  /** Another instance has the transactional id. */
+  /** Whether another instance has taken over the transactional ID. */
   private isFenced = false
   private readonly sequences = new Map<PartitionView, number>()
   private added = new Set<PartitionView>()
-  /** How often the last request to a partition or a group was sent. Earlier copies may arrive late. */
+  /** How many times the last request to a partition or group was sent. Earlier attempts may still arrive. */
   attempts = 0
 
   constructor(client: SimClient, options: TransactionalOptions) {
@@ -83,11 +89,11 @@ export class TransactionalProducer {
     this.echoes = client.newConnections()
   }
 
-  /** Gets an epoch if there is none, which fences the instance before. Returns whether it had to. */
+  /** Requests a new epoch if necessary, which fences the previous instance. Returns whether it did so. */
   async prepare(): Promise<boolean> {
     this.added = new Set()
     if (this.identity !== null && !this.isUnsure) return false
-    // Two instances that take over at once would never commit.
+    // Back off after being fenced, or two instances would keep fencing each other and never commit.
     if (this.isFenced) await sleep(this.client, this.client.draw.between(S, 5 * S))
     this.isFenced = false
     const { transactionalId, timeoutMs: transactionTimeoutMs } = this.options
@@ -143,7 +149,7 @@ export class TransactionalProducer {
     return isSent ? offset : null
   }
 
-  /** Commits offsets of a group as a part of the transaction. `offsets` has one for each partition of the topic; -1 for none. */
+  /** Commits a group's offsets in the transaction. `offsets` is indexed by partition, and -1 skips a partition. */
   async commitOffsets(group: Coordinator, topic: string, offsets: readonly number[]): Promise<boolean> {
     const { transactionalId, raisesEpoch } = this.options
     const common = { transactionalId, groupId: group.group, ...(this.identity ?? NOBODY) }
@@ -186,9 +192,9 @@ export class TransactionalProducer {
         return
       }
       if (error !== null && FINAL.has(error)) {
-        // After a timeout the producer may send an abort, and gets the next epoch.
+        // The transaction has timed out. With KIP-890, the producer can abort it to obtain the next epoch.
         if (error === ErrorCode.INVALID_TXN_STATE && commit && raisesEpoch) return this.end(transaction, false)
-        // An earlier attempt may have committed the transaction, before another instance has fenced this one.
+        // The outcome of a fenced commit stays unknown, because an earlier attempt may have succeeded.
         if (!commit || error === ErrorCode.INVALID_TXN_STATE) transaction.outcome = 'aborted'
         this.identity = null
         this.isFenced = error !== ErrorCode.INVALID_TXN_STATE
@@ -226,7 +232,7 @@ export class TransactionalProducer {
     return isAdded
   }
 
-  /** Retries a request until it succeeds. Returns false if it cannot succeed any more, or has not for a long time. */
+  /** Retries a request until it succeeds. Returns false on a fatal error or after `RETRY_TIMEOUT_US`. */
   private async retry(attempt: () => Promise<number | null>): Promise<boolean> {
     const untilUs = this.client.nowUs + RETRY_TIMEOUT_US
     for (this.attempts = 1; ; this.attempts++) {

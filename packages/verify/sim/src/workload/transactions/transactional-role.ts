@@ -1,7 +1,7 @@
 import type { Role, SimClient } from '../client.ts'
 import { sleep } from './transactional-producer.ts'
 
-/** A client that does one piece of work after the other. */
+/** A client role that runs `step` in a loop. */
 export abstract class TransactionalRole implements Role {
   protected readonly client: SimClient
   private readonly pauseMeanUs: number
@@ -11,7 +11,7 @@ export abstract class TransactionalRole implements Role {
     this.client = client
     this.pauseMeanUs = pauseMeanUs
     client.after(0, () => {
-      // An error in a promise would count as an unhandled rejection. Thrown in an event it ends the run with its own name.
+      // Rethrow in an event, so that the run reports the error itself rather than an unhandled rejection.
       this.work().catch((error: unknown) =>
         client.after(0, () => {
           throw error
@@ -25,10 +25,10 @@ export abstract class TransactionalRole implements Role {
   }
 
   wake(): void {
-    // It has a timer of its own.
+    // Nothing to do: this role runs on its own timer.
   }
 
-  /** One piece of work, which ends soon when the cluster works. */
+  /** Performs one unit of work, which finishes quickly if the cluster is healthy. */
   protected abstract step(): Promise<void>
 
   private async work(): Promise<void> {

@@ -1,4 +1,4 @@
-// What the applications of a run with undeletes have written, and the invariants of the topics at its end.
+// Tracks what the applications wrote in an undelete scenario, and checks the topics at the end of the run.
 import { assertInvariant } from '../../invariants/assert-invariant.ts'
 import { COMPACTED_STEPS, type Row } from '../restores/ledger.ts'
 
@@ -8,19 +8,22 @@ export interface Write {
   readonly key: string
   readonly value: string | null
   outcome: 'unknown' | 'acknowledged' | 'aborted'
-  /** The records of its transaction, or only this one. */
+  /** All records of the same transaction, or just this record if it is not transactional. */
   readonly together: readonly Write[]
-  /** Whether its topic was deleted without a last restore point while it was not known to be in a point. */
+  /**
+   * Whether the record may be lost: its topic was deleted without a final backup, and no earlier restore point is known
+   * to contain it.
+   */
   mayBeLost: boolean
   readonly isScheduled: boolean
-  /** Whether groups may get it twice: a record that was lost can come again, from its producer or its schedule. */
+  /** Whether groups may receive the record twice, because a producer or the scheduler can resend it after a loss. */
   mayRepeat: boolean
 }
 
 export class WriteLedger {
   readonly writes: Write[] = []
 
-  /** Values are unique, except for tombstones. */
+  /** Registers a write to each topic. Values are unique, except for tombstones. */
   begin(topics: readonly string[], { key = 'k', isTombstone = false, isScheduled = false } = {}): readonly Write[] {
     const together: Write[] = []
     for (const topic of topics) {
@@ -44,11 +47,11 @@ export class WriteLedger {
     return new Set(this.writes.filter(({ outcome }) => outcome === 'acknowledged'))
   }
 
-  /** Accepts the loss of all records of a topic so far, except the saved ones. */
+  /** Marks all of a topic's records so far as possibly lost, except those in `saved`. */
   writeOff(topic: string, saved: ReadonlySet<Write>): void {
     for (const write of this.writes.filter((one) => one.topic === topic)) {
       write.mayBeLost ||= !saved.has(write)
-      // The point may have had it only in the schedule.
+      // A scheduled record may be delivered again if it was still pending at the restore point.
       write.mayRepeat = write.mayBeLost || write.isScheduled
     }
   }
@@ -74,7 +77,10 @@ export class WriteLedger {
     this.checkTable(rows.filter(({ topic }) => topic === COMPACTED_STEPS))
   }
 
-  /** A key has its last safe value, a later one, or one whose request may have arrived late. */
+  /**
+   * Checks the compacted topic. Each key must have its last value that cannot be lost, a later value, or a value from a
+   * delayed request.
+   */
   private checkTable(rows: readonly Row[]): void {
     const table = this.writes.filter(({ topic }) => topic === COMPACTED_STEPS)
     for (const [key, writes] of Map.groupBy(table, (write) => write.key)) {

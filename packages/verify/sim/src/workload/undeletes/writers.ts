@@ -13,7 +13,7 @@ const TRANSACTIONAL_TOPICS = ['plain', 'tiered']
 /** Each transaction also writes to this topic, which is never deleted. */
 const WITNESS = 'debits'
 
-/** The topics that the applications of a topic use. */
+/** Returns the topics that the applications need in order to test `topic`. */
 export function topicsUsedWith(topic: string): string[] {
   const topics = GROUP_TOPICS.includes(topic) ? [...GROUP_TOPICS, 'handled'] : [topic]
   return TRANSACTIONAL_TOPICS.includes(topic) ? [...topics, WITNESS] : topics
@@ -32,7 +32,7 @@ export class Writers {
     this.client = deps.process.client(TIMEOUTS)
   }
 
-  /** Resolves when each has had a success after `stop`, and all scheduled records are due. */
+  /** Runs the producers. Resolves once each has written successfully after `stop` and all scheduled records are due. */
   async run(topic: string): Promise<void> {
     const input = topic === 'copies' ? 'plain' : topic
     const writers = [this.send(input)]
@@ -49,7 +49,7 @@ export class Writers {
   private send(topic: string): Promise<void> {
     const { ledger, draw } = this.deps
     const producer = this.client.producer(OPTIONS)
-    // Compaction needs several records of each key.
+    // Write faster to the compacted topic, because compaction needs several records per key.
     const maxPauseMs = topic === COMPACTED_STEPS ? 100 : 600
     return this.repeat(async () => {
       const isTombstone = topic === COMPACTED_STEPS && draw.chance(15)

@@ -18,7 +18,7 @@ function fail(history: readonly Operation[], losses: ReadonlyMap<string, number>
   return checkHistory(withoutAcceptedLoss(history, losses)).map(({ invariant }) => invariant)
 }
 
-/** What was at offset 0 of a partition is replaced by something else. */
+/** Returns a history in which the record at offset 0 of a partition is replaced by another. */
 function replaced(partition: number): Operation[] {
   return [
     operation('send', `old-${partition}`, { partition, endedUs: 10, offset: 0 }),

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { activeController, whyNoProgress } from '../../../src/run/checks/convergence.ts'
 import type { SimNode } from '../../../src/run/cluster/sim-node.ts'
 
-/** A cluster without a topic, in which so many brokers ever registered. */
+/** Creates a cluster with no topics and the given number of registered brokers. */
 function registered(brokers: number): readonly SimNode[] {
   const image = {
     brokers: new Map(Array.from({ length: brokers }, (_, at) => [at, {}])),

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { leftoverDirectory } from '../../../src/run/checks/leftover-directories.ts'
 import type { SimNode } from '../../../src/run/cluster/sim-node.ts'
 
-/** A node with these directories in its log directory, of a cluster with one topic whose only partition it has. */
+/** Runs the leftover check on a node with these directories. The node hosts the cluster's only partition. */
 function leftover(...directories: readonly (readonly [name: string, topicId: string])[]): string | null {
   const storage = {
     directories: () => directories.map(([name]) => name),

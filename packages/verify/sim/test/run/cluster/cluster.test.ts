@@ -9,7 +9,7 @@ const FOREIGN = new MillraceError('DIRECTORY_FOREIGN', 'the directory holds file
 const UNREADABLE = new MillraceError('STORE_DAMAGED', 'its cluster is unknown', { fix: '-' })
 const FAILED = new IoError('EIO', '/data', 'a read failed')
 
-/** An operator with one node, and how often its disk was emptied. */
+/** Creates an operator for one node, and a counter of that node's disk wipes. */
 function oneNode(): { readonly end: (end: NodeExit) => void; readonly wipes: () => number } {
   let wipes = 0
   const node = { id: 1, incarnation: null, machine: { storage: { wipe: () => wipes++ } }, spawn: () => {} }

@@ -13,7 +13,7 @@ interface State {
   readonly fenced?: boolean
 }
 
-/** The metadata of a cluster with one partition, as far as broker 1 needs it to leave. */
+/** Builds just enough metadata, with one partition, to test draining broker 1. */
 function image({ brokers, replicas, removing = [], isCordoned = false, fenced = false }: State): ClusterImage {
   const partition = { topic: 'events', partition: 0, replicas, removingReplicas: removing }
   return {

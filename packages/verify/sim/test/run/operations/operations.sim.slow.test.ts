@@ -6,7 +6,7 @@ import { small } from '../small-plan.ts'
 
 const S = 1_000_000
 
-/** What the nodes said during a run with these operations, and when. */
+/** Runs a plan with these operator actions, and returns the nodes' log lines with their times. */
 async function operated(
   acts: readonly Action[],
   changes: Partial<Plan> = {},

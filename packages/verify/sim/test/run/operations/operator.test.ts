@@ -4,7 +4,7 @@ import type { SimNode } from '../../../src/run/cluster/sim-node.ts'
 
 const S = 1_000_000
 
-/** What the operator had led within so many seconds, of one partition that looks like this. */
+/** Returns the elections that the operator requests within the given time for a partition in this state. */
 function elections(
   state: { leader?: number; isr?: number[]; elr?: number[] },
   mayForce: boolean,

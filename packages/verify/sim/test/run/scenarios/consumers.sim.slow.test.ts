@@ -14,7 +14,7 @@ describe('random consumer programs', () => {
     expect(counts.valuesRead).toBeGreaterThan(50)
   })
 
-  // In a process of its own, as seeds are repeated. This one has run other files, and what they have left can change a digest.
+  // Use a fresh process, because state left by other test files in this one can change a digest.
   it('do the same each time', async () => {
     const cli = join(import.meta.dirname, '../../../src/cli.ts')
     const args = '--scenario consumers --first 2 --seeds 1 --repeat 1 --jobs 1'.split(' ')

@@ -70,7 +70,7 @@ describe('programs that use the real client', () => {
       commitIntervalMs: 100,
       slowPercent: 0,
       failPercent: 0,
-      // It goes on standing still when the others have ended.
+      // The member stays stalled until after the other programs have finished.
       steps: [{ waitMs: 3_000, do: 'stall', forMs: 200_000 }],
     }
     expect((await runPlan(planned([producer, absent]))).violation?.invariant).toBe('unhandled')

@@ -35,7 +35,7 @@ function planned(acts: readonly Action[], wallOffsetMs = 0): Plan {
   }
 }
 
-/** Each node is down for a while, so that topics change their ids without it, and coordinators and controllers move. */
+/** Kills each node in turn, so that it misses topic recreations, and coordinators and controllers move. */
 const IN_TURN: readonly Action[] = [1, 2, 3].map((id, at) => ({
   kind: 'kill',
   atUs: (3 + at * 3) * S,

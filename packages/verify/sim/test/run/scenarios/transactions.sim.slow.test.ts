@@ -41,7 +41,7 @@ function run({ acts = [], transactions = {}, network = {} }: Scripted): Promise<
   })
 }
 
-/** Each node fails once, so that every coordinator and partition leader does. */
+/** Fails each node once, so that every coordinator and partition leader is affected. */
 function inTurn(kind: 'kill' | 'power-cut' | 'pause'): readonly Action[] {
   return [1, 2, 3].map((node, at) => ({ kind, atUs: (4 + at * 3) * S, forUs: 1.5 * S, nodes: [node] }))
 }

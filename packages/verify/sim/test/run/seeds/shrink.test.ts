@@ -48,7 +48,7 @@ it('drops programs with the real client, and their steps', async () => {
   expect(clients.programs?.map(({ steps }) => steps)).toEqual([[needed]])
 })
 
-/** A seed whose plan kills and does other things too. */
+/** Finds a seed whose plan has kills as well as other faults. */
 function busySeed(): number {
   for (let seed = 1; ; seed++) {
     const kinds = drawPlan(seed).acts.map(({ kind }) => kind)

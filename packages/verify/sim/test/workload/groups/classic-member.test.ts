@@ -9,7 +9,7 @@ import { encodeAssignment } from '../../../src/workload/groups/subscription.ts'
 
 const STEP_US = 100_000
 
-/** A member of a group with another leader, which assigns it partitions 0 and 1 of a topic. */
+/** A non-leader group member that is assigned partitions 0 and 1 of a topic. */
 class Follower {
   readonly known: TopicPartition[] = [{ topic: 'topic', partition: 0 }]
   readonly requests: string[] = []
@@ -19,7 +19,7 @@ class Follower {
   constructor() {
     const answers: Record<string, object> = {
       FindCoordinator: { errorCode: ErrorCode.NONE, host: 'node1', port: 9092, coordinators: [] },
-      // The group has members.
+      // The commit before joining is rejected, because the group already has members.
       OffsetCommit: { topics: [{ partitions: [{ errorCode: ErrorCode.UNKNOWN_MEMBER_ID }] }] },
       JoinGroup: { errorCode: ErrorCode.NONE, memberId: 'me', generationId: 1, leader: 'other', members: [] },
       SyncGroup: {
