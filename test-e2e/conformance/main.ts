@@ -53,7 +53,9 @@ function optionsOf(args: readonly string[]): Options | string {
   return { clients, features, bootstrap: values.bootstrap ?? null, json: values.json, jobs }
 }
 
-/** Selects the entries whose name begins with one of the words. Returns the first unknown word, if there is one. */
+/**
+ * Selects the entries whose name starts with a word in `list`. If a word matches nothing, returns that word instead.
+ */
 function chosen<T extends { readonly name: string }>(
   list: string | undefined,
   all: readonly T[],
@@ -125,7 +127,7 @@ async function main(options: Options): Promise<number> {
   }
 }
 
-/** With the default times, every test of a group would take several seconds longer. */
+/** Shorter group timings. With the defaults, every group test would take several seconds longer. */
 const CLUSTER_LINES = [
   'group.initial.rebalance.delay.ms=0',
   'group.share.heartbeat.interval.ms=500',

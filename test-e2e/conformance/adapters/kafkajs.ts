@@ -45,7 +45,10 @@ const TYPES: Record<CodecName, kafkajs.CompressionTypes> = {
   zstd: CompressionTypes.ZSTD,
 }
 
-/** Short, because kafkajs stops a consumer only after its last fetch, which takes up to five seconds by default. */
+/**
+ * A short fetch wait, because kafkajs stops a consumer only after its last fetch, which by default takes up to five
+ * seconds.
+ */
 const WAIT_MS = 250
 const TIMES = { maxWaitTimeInMs: WAIT_MS, heartbeatInterval: 300, rebalanceTimeout: 10_000 }
 
@@ -67,7 +70,7 @@ function security(): Pick<KafkaConfig, 'ssl' | 'sasl'> {
   const { username, password, token } = login
   if (login.mechanism === 'OAUTHBEARER')
     return { ssl, sasl: { mechanism: 'oauthbearer', oauthBearerProvider: async () => ({ value: token }) } }
-  // Each mechanism has a type of its own.
+  // The cast is needed because kafkajs has a separate type for each mechanism.
   return { ssl, sasl: { mechanism: login.mechanism.toLowerCase() as 'plain', username, password } }
 }
 
@@ -285,7 +288,7 @@ serve({
     return {}
   },
   deleteRecords: async ({ topic, partition, before }) => {
-    // Otherwise kafkajs fails because it has no metadata of the topic.
+    // Load the topic's metadata first, or kafkajs's deleteTopicRecords fails.
     await (await admin()).fetchTopicOffsets(topic)
     await (await admin()).deleteTopicRecords({ topic, partitions: [{ partition, offset: String(before) }] })
     return {}

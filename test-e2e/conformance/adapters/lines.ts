@@ -45,7 +45,7 @@ interface ErrorFields {
   readonly type?: string
 }
 
-/** Includes causes and nested errors, in which client libraries put the error of the broker. */
+/** Formats an error with its causes and nested errors, where client libraries put the broker's error. */
 function describe(error: unknown): string {
   if (!(error instanceof Error)) return JSON.stringify(error)
   const { cause, errors = [], partitions = [], type } = error as ErrorFields

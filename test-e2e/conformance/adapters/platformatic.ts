@@ -125,15 +125,15 @@ const failures = new Map<string, unknown>()
 
 function attach(name: string, member: Member): void {
   members.set(name, member)
-  // Keep records that arrived before a rebalance, although the stream was reset to the committed offsets. A running fetch continues after
-  // these records, so they are not delivered again.
+  // Keep records that arrived before a rebalance. Although the stream resets to the committed offsets, an in-flight
+  // fetch continues after these records, so they are not redelivered.
   member.stream.on('data', (message) => {
     if (!owned(member).includes(message.partition)) return
     member.queue.push({ ...read(message), leaderEpoch: message.leaderEpoch })
     member.last.set(message.partition, message)
   })
   member.stream.on('error', (error) => failures.set(name, error))
-  // Other members now commit the offsets of these partitions.
+  // Forget the pending offsets on a rebalance, because other members may now own these partitions.
   member.consumer.on('consumer:group:rebalance', () => member.next.clear())
 }
 

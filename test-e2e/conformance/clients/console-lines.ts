@@ -5,7 +5,7 @@ const NULL = '<null>'
 const FIELD = '\u0001'
 const properties = (flag: string, values: readonly string[]): string[] => values.flatMap((value) => [flag, value])
 
-/** Lines have the headers, the key and the value, with a placeholder for null. */
+/** The console producer's input format: headers, key and value, with a placeholder for null. */
 export const READER: readonly string[] = properties('--reader-property', [
   'parse.headers=true',
   'parse.key=true',
@@ -14,7 +14,7 @@ export const READER: readonly string[] = properties('--reader-property', [
   `null.marker=${NULL}`,
 ])
 
-/** All parts of a record, in the order of the tool's output. */
+/** The console consumer's output format: every part of a record, in the order in which the tool prints them. */
 export const FORMAT: readonly string[] = properties('--formatter-property', [
   ...['timestamp', 'partition', 'offset', 'headers', 'key', 'value'].map((field) => `print.${field}=true`),
   `key.separator=${FIELD}`,

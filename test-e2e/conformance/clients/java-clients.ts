@@ -5,7 +5,7 @@ import type { ClientSpec } from '../core/client.ts'
 import { cached, has, HERE, step } from '../core/install.ts'
 
 const JACKSON = 'com.fasterxml.jackson.core:jackson-databind:2.21.2'
-/** Checks tokens. Kafka's client needs it, but does not bring it. */
+/** The JWT library that Kafka's client needs to validate tokens, but does not include. */
 const JOSE = 'org.bitbucket.b_c:jose4j:0.9.6'
 /** Small heaps and only the fast compiler, because these programs run for seconds. */
 export const JAVA_OPTIONS = ['-Xmx256m', '-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1', '-Xshare:auto']
@@ -52,7 +52,7 @@ function javaClient(version: string, mainClass: string, directories: readonly st
   return async () => {
     const missing = await missingJava({ compiler: true })
     if (missing !== null) return missing
-    // Without a binding for slf4j the library prints only one message.
+    // Include the no-op slf4j binding. Without a binding, the library prints a message about that.
     const artifacts = [`org.apache.kafka:kafka-clients:${version}`, JACKSON, JOSE, 'org.slf4j:slf4j-nop:1.7.36']
     const directory = await jars(`java-${version}`, artifacts, directories.flatMap(sourcesIn))
     const path = `${join(directory, 'classes')}:${join(directory, 'lib', '*')}`

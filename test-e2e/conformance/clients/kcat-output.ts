@@ -1,6 +1,6 @@
 import type { ReadRecord } from '../core/operations.ts'
 
-/** Prints the length before each field, so that fields can have any bytes. */
+/** A kcat output format that includes the key and value lengths, so that both can contain any bytes. */
 export const KCAT_FORMAT = '%p %o %T %K %S|%k%s|%h\n'
 
 const LINE_FEED = 10

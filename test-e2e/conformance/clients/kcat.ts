@@ -148,7 +148,10 @@ class KcatAdapter implements Adapter {
   }
 }
 
-/** Splits records into calls of kcat, because headers and the meaning of an empty value are the same for a whole call. */
+/**
+ * Splits records into separate kcat invocations, because headers and the meaning of an empty value apply to a whole
+ * invocation.
+ */
 function runs(records: readonly PlainRecord[]): PlainRecord[][] {
   const split: PlainRecord[][] = []
   for (const record of records) {

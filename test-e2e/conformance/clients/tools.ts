@@ -57,7 +57,7 @@ function connectionSettings(login?: Login): readonly string[] {
   return login === undefined ? [] : ['--command-config', login.properties]
 }
 
-/** Java clients read tokens only from URLs that are allowed. */
+/** Returns the JVM options for a login. Java clients read tokens only from explicitly allowed URLs. */
 function optionsFor(login?: Login): readonly string[] {
   if (login === undefined) return JAVA_OPTIONS
   return [...JAVA_OPTIONS, `-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls=${login.tokenUrl}`]
@@ -106,7 +106,7 @@ export const tools: ClientSpec = {
       },
       tool: (bootstrap) => (name, args, input) => {
         const address = ['--bootstrap-server', bootstrap]
-        // Only this tool expects the address after its command.
+        // Only the `cluster` tool expects the address after its subcommand.
         return tool(name, name === 'cluster' ? [...args, ...address] : [...address, ...args], input)
       },
     }

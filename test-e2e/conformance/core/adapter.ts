@@ -9,7 +9,7 @@ export interface Adapter {
   ask<O extends OperationName>(operation: O, args: Arguments<O>): Promise<Answer<O>>
   /** Stops the client and all processes that it started. */
   close(): Promise<void>
-  /** Kills the client. Only set if it is a program that runs as long as the test. */
+  /** Kills the client. Defined only for clients that run as one long-lived process. */
   crash?(): Promise<void>
 }
 

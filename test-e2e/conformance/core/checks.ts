@@ -1,9 +1,9 @@
-// Checks of the tests. Each throws an error that describes the first difference.
+// Assertions for the conformance tests. Each throws an error that describes the first difference.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { byPartition } from './reference-client.ts'
 import type { PlainRecord, ReadRecord } from './operations.ts'
 
-/** The behaviour differs from Kafka's. */
+/** Thrown when the observed behavior differs from Kafka's. */
 export class Difference extends Error {
   constructor(text: string) {
     super(text)

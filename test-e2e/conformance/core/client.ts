@@ -4,13 +4,13 @@ import type { Limitations, ToolRunner } from './test-context.ts'
 
 /** An installed client. */
 export interface ReadyClient {
-  /** With credentials the client connects over TLS. */
+  /** Starts the client. If `login` is given, it connects over TLS. */
   start(bootstrap: string, login?: Login): Adapter
-  /** Runs Kafka's command line tools. Only set if these are the client. */
+  /** Runs Kafka's command line tools. Defined only if they are the client under test. */
   readonly tool?: (bootstrap: string) => ToolRunner
 }
 
-/** A client: a column of the table. */
+/** A client under test, which is one column of the results table. */
 export interface ClientSpec {
   readonly name: string
   /** The exact version, and the version of the library that it uses. */
@@ -18,7 +18,9 @@ export interface ClientSpec {
   readonly limitations: Limitations
   /** Features that this client does not support, with the reasons. */
   readonly unsupported: Readonly<Record<string, string>>
-  /** Set if the adapter has a share consumer. With `only`, it has nothing else. */
+  /**
+   * Whether the adapter has a share consumer in addition to the regular clients (`also`) or instead of them (`only`).
+   */
   readonly shareGroups?: 'also' | 'only'
   /** Installs the client if necessary. Returns a message if that is impossible. */
   install(): Promise<ReadyClient | string>

@@ -53,7 +53,7 @@ export async function has(command: string, ...args: string[]): Promise<boolean> 
   return (await runProgram(command, args)).status === 0
 }
 
-/** Returns a directory of the cache. Calls `fill` if the directory is missing or was filled for other `contents`. */
+/** Returns a cache directory, calling `fill` if it is missing or `contents` has changed. */
 export async function cached(
   name: string,
   contents: string,

@@ -5,14 +5,13 @@ export interface PlainRecord {
   readonly partition: number
   /** Only set in records that were read. */
   readonly offset?: number
-  /** In milliseconds. By default, the client sets the current time. */
+  /** The timestamp in milliseconds. Defaults to the client's current time. */
   readonly timestamp?: number
   readonly key: string | null
   readonly value: string | null
   readonly headers: readonly (readonly [name: string, value: string | null])[]
 }
 
-/** A record that was read. */
 export type ReadRecord = PlainRecord & { readonly offset: number; readonly timestamp: number }
 
 export type CodecName = 'none' | 'gzip' | 'snappy' | 'lz4' | 'zstd'
@@ -86,16 +85,16 @@ export interface Operations {
   commit: [{ member: string }, object]
   leave: [{ member: string }, object]
   shareJoin: [Omit<JoinArgs, 'protocol'>, object]
-  /** All records of the previous poll must have been acknowledged. */
+  /** Polls a share consumer. All records of the previous poll must have been acknowledged. */
   sharePoll: [{ member: string; timeoutMs: number }, { readonly jobs: readonly Job[] }]
   /** Returns when the brokers have confirmed all acknowledgements, and fails if they refuse one. */
   shareAcknowledge: [{ member: string; acknowledgements: readonly Acknowledgement[] }, object]
-  /** Starts a producer with a transactional id. It gets a name in the test, because several can have the same id. */
+  /** Starts a transactional producer. `producer` names it in the test, since several can share a transactional ID. */
   openProducer: [{ producer: string; transactionalId: string }, object]
   begin: [{ producer: string }, object]
-  /** Returns when the brokers have the records. */
+  /** Writes records with the given producer, and waits for the acknowledgements. */
   write: [{ producer: string; topic: string; records: readonly PlainRecord[] }, object]
-  /** Commits what a member of a group has polled as a part of the transaction. */
+  /** Commits the offsets that a group member has polled, as part of the producer's transaction. */
   writeOffsets: [{ producer: string; member: string }, object]
   end: [{ producer: string; commit: boolean }, object]
   createTopic: [

@@ -28,13 +28,12 @@ import type { Offsets, PlainRecord, ReadRecord } from './operations.ts'
 /** Fields of a batch header. */
 export interface BatchFacts {
   readonly codec: string
-  /** -1 without idempotence. */
+  /** The producer ID, or -1 for a non-idempotent producer. */
   readonly producerId: number
   readonly baseSequence: number
   readonly records: number
 }
 
-/** The content of a partition. */
 export interface PartitionContents {
   readonly records: readonly ReadRecord[]
   readonly batches: readonly BatchFacts[]
@@ -130,7 +129,7 @@ export class ReferenceClient {
     return { records, batches }
   }
 
-  /** Reads a whole topic as a reader of committed records. */
+  /** Reads a whole topic with `read_committed`. */
   async committedRecords(topic: string): Promise<readonly PlainRecord[]> {
     const records: PlainRecord[] = []
     for await (const { partition, key, value } of this.client.consumer({
@@ -173,7 +172,10 @@ export class ReferenceClient {
     return Object.fromEntries(known.map((each) => [String(each.partitionIndex), each.committedOffset]))
   }
 
-  /** Returns the start offsets or the lag of a share group in a topic. Kafka stores a start offset late, so only the lag shows what is done. */
+  /**
+   * Returns a share group's start offsets or lag for a topic. Kafka persists start offsets lazily, so only the lag
+   * shows progress reliably.
+   */
   shareProgress(group: string, topic: string, field: 'startOffset' | 'lag'): Promise<Offsets> {
     return this.atCoordinator(group, async (wire) => {
       const { groups } = await wire.ask(DescribeShareGroupOffsetsApi, 1, { groups: [{ groupId: group, topics: null }] })
@@ -256,7 +258,7 @@ export class ReferenceClient {
   private async retrying<T>(what: string, attempt: () => Promise<[number, T] | null>): Promise<T> {
     let error = -1
     for (let tries = 0; tries < ATTEMPTS; tries++) {
-      // A broker that was killed stays in the metadata for a moment.
+      // Retry connection failures, because a killed broker stays in the metadata for a moment.
       const outcome = await attempt().catch((failure: unknown) => {
         if (tries === ATTEMPTS - 1) throw failure
         return null

@@ -1,4 +1,4 @@
-// Runs the tests of the table. Each has a time limit and its own topic and group.
+// Runs the conformance tests. Each has a time limit and its own topic and group.
 import type { ProcessCluster } from '../../src/harness/cluster/process-cluster.ts'
 import type { Feature } from '../features/feature.ts'
 import type { Adapter } from './adapter.ts'
@@ -17,7 +17,6 @@ export interface Cell {
   readonly ms: number
 }
 
-/** Where tests run. */
 interface TestedCluster {
   readonly bootstrap: string
   readonly reference: ReferenceClient
@@ -25,9 +24,9 @@ interface TestedCluster {
 
 export interface RunOptions {
   readonly features: readonly Feature[]
-  /** For the tests without authentication. Null if there are none. */
+  /** The cluster for tests without authentication, or null if there are no such tests. */
   readonly plain: TestedCluster | null
-  /** Null if no test needs it, or if the tests run on another cluster. */
+  /** The cluster with TLS and SASL, or null if no test needs it or an external cluster is being tested. */
   readonly secured: SecuredCluster | null
   /** The nodes of `plain`, if the tests have started them. */
   readonly processes: ProcessCluster | null
@@ -45,7 +44,6 @@ export interface Installed {
   readonly ready: ReadyClient | string
 }
 
-/** Installs a client. */
 export async function install(client: ClientSpec): Promise<Installed> {
   return { client, ready: await client.install().catch(messageOf) }
 }

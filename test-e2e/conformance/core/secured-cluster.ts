@@ -1,4 +1,4 @@
-// A node with a listener on which clients must authenticate over TLS, with every mechanism.
+// A node with a TLS listener that requires authentication and supports every SASL mechanism.
 import { appendFileSync, readFileSync, writeFileSync } from 'node:fs'
 import { generateKeyPairSync, sign } from 'node:crypto'
 import { join } from 'node:path'
@@ -17,11 +17,11 @@ export interface Login {
   readonly password: string
   /** A JSON Web Token for OAUTHBEARER. */
   readonly token: string
-  /** Where Java clients get it. */
+  /** The URL from which Java clients read the token. */
   readonly tokenUrl: string
   /** A file with the CA certificate. */
   readonly authority: string
-  /** The same for Java clients and Kafka's tools. */
+  /** A properties file with these settings, for Java clients and Kafka's tools. */
   readonly properties: string
 }
 
@@ -31,7 +31,7 @@ const MODULES = 'org.apache.kafka.common.security'
 const TOKEN_HOURS = 2
 const ISSUER = 'conformance'
 
-/** Accepts alice with a password or a token. Tests prepare and check it over another listener. */
+/** A cluster that accepts the user alice with a password or token. Tests use a second listener for setup and checks. */
 export class SecuredCluster {
   readonly bootstrap: string
   readonly reference: ReferenceClient

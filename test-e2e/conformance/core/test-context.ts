@@ -9,13 +9,13 @@ export type ToolRunner = (name: string, args: readonly string[], input?: string)
 
 /** Limitations of a client that the tests must respect. */
 export interface Limitations {
-  /** It always commits automatically. */
+  /** The client always commits offsets automatically. */
   readonly alwaysCommits?: boolean
-  /** It cannot set timestamps. */
+  /** The client cannot set timestamps. */
   readonly noTimestamps?: boolean
-  /** It cannot choose the partition, so topics must have only one. */
+  /** The client cannot choose the partition, so topics must have only one. */
   readonly noPartitionChoice?: boolean
-  /** It cannot write these records (see `SHAPES`), or returns them changed. */
+  /** The names of the `SHAPES` records that the client cannot write or does not preserve. */
   readonly cannotWrite?: readonly string[]
 }
 
@@ -31,7 +31,7 @@ export class TestContext {
   readonly name: string
   /** Starts another process of the client. */
   private readonly start: () => Adapter
-  /** Null if the tests did not start the nodes. */
+  /** The cluster's processes, or null if the tests run against an external cluster. */
   private readonly processes: ProcessCluster | null
 
   constructor(
@@ -51,7 +51,6 @@ export class TestContext {
     this.name = parts.name
   }
 
-  /** The group of this test. */
   get group(): string {
     return `${this.name}-group`
   }
@@ -82,7 +81,6 @@ export class TestContext {
     })
   }
 
-  /** Creates the topic of this test. */
   async topic(partitions = 1): Promise<string> {
     await this.reference.createTopic(this.name, partitions)
     return this.name

@@ -1,7 +1,7 @@
 import type { Mechanism } from '../core/secured-cluster.ts'
 import type { TestContext } from '../core/test-context.ts'
 
-/** A feature: a row of the table. */
+/** A tested feature, which is one row of the results table. */
 export interface Feature {
   readonly name: string
   /** A description for `--help`. */
@@ -14,7 +14,7 @@ export interface Feature {
   readonly sharesRecords?: true
   /** Whether the test kills brokers. It then runs after the others, and alone. */
   readonly killsBrokers?: true
-  /** The client must authenticate with this mechanism, over TLS. */
+  /** The SASL mechanism with which the client must authenticate over TLS. */
   readonly login?: Mechanism
   /** Runs the test. Throws if the behaviour differs from Kafka's. */
   readonly run: (context: TestContext) => Promise<void>

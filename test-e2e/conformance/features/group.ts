@@ -76,7 +76,10 @@ export class GroupTest {
     })
   }
 
-  /** Checks the assignment of members that do not report it: writes a record to each partition, and every member must read some. */
+  /**
+   * Infers the assignment for clients that do not report it: writes a record to each partition and checks that every
+   * member reads one.
+   */
   private async sharedBySight(): Promise<true | string> {
     const before = new Map([...this.seen].map(([member, records]) => [member, records.length]))
     await this.write('probe', 1)
@@ -99,7 +102,7 @@ export class GroupTest {
     })
   }
 
-  /** Commits until the offsets of the group are the ends of the partitions. Afterwards, these records must not be read again. */
+  /** Commits until the group's offsets reach the partition ends. The committed records must not be read again. */
   async commitAll(): Promise<void> {
     let failure = ''
     await eventually('committed offsets for all records (OffsetCommit)', async () => {
@@ -208,7 +211,7 @@ async function resumes(context: TestContext, protocol: GroupProtocol): Promise<v
   await group.leave('second')
 }
 
-/** Adds and removes a member of the other protocol while the first member stays, and checks the type of the group. */
+/** Has a member with the other group protocol join and leave, and checks how the group's type changes. */
 async function migrates(context: TestContext, stays: GroupProtocol): Promise<void> {
   const goes = stays === 'classic' ? 'consumer' : 'classic'
   const group = await createGroup(context, stays)

@@ -8,7 +8,7 @@ const EARLIEST = -2
 const TIME = 1_700_000_000_000
 const binary = Buffer.from(Array.from({ length: 256 }, (_, at) => at)).toString('base64')
 
-/** Special records, by name. */
+/** Edge-case records, by name. */
 const SHAPES: Readonly<Record<string, Omit<PlainRecord, 'partition'>>> = {
   plain: { key: base64('key'), value: base64('value'), headers: [] },
   'null key': { key: null, value: base64('value'), headers: [] },
@@ -69,7 +69,7 @@ export const acksFeatures: readonly Feature[] = ([0, 1, -1] as const).map((acks)
         first.map((_, at) => at),
       )
     await context.ask('produce', { topic, records: second, acks })
-    // With other values the records may not be readable yet.
+    // Without acks=all, the records may not be readable yet.
     if (acks !== -1) await arrived(context, topic, 40)
     expectRecords('stored by Produce', (await context.reference.contents(topic, 0)).records, [...first, ...second])
   },

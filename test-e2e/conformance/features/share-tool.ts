@@ -3,7 +3,9 @@ import { sampleRecords, type TestContext } from '../core/test-context.ts'
 import type { Feature } from './feature.ts'
 import { shows, toolOf } from './tools.ts'
 
-/** Describes the group while the console consumer is its member. That consumer ends after the last record, which is written afterwards. */
+/**
+ * Describes the group while the console consumer is a member, then writes the last record so that the consumer exits.
+ */
 async function describesMember(context: TestContext): Promise<void> {
   const { reference, group, name: topic } = context
   const tool = toolOf(context)

@@ -6,9 +6,9 @@ import { sampleRecords, type TestContext } from '../core/test-context.ts'
 import type { Feature } from './feature.ts'
 
 const POLL_MS = 250
-/** The lock durations that the test of renewal tries. Apache Kafka allows only the second by default. */
+/** The lock durations that the renewal test tries. By default, Apache Kafka allows only the longer one. */
 const LOCKS_MS = [4000, 15_000]
-/** Longer than the tests wait for a record, so that an expired lock cannot explain a second delivery. */
+/** A lock that outlasts the tests' timeouts, so that lock expiry cannot cause a redelivery. */
 const LONG_LOCK_MS = 60_000
 const DELIVERY_LIMIT = 3
 
@@ -103,7 +103,7 @@ async function accepts(context: TestContext): Promise<void> {
   const test = await ShareTest.open(context, 1, 10)
   await test.join('first')
   const held = await test.take('first')
-  // A second member gets later records of the same partition while the first one still holds its own.
+  // A second member receives later records of the partition while the first still holds earlier ones.
   await test.join('second')
   await eventually('records for a second member of one partition', async () => {
     await context.reference.seed(context.name, sampleRecords(1, 5))

@@ -53,7 +53,7 @@ async function describesQuorum(context: TestContext): Promise<void> {
 async function describesFeatures(context: TestContext): Promise<void> {
   const tool = toolOf(context)
   const printed = await tool('features', ['describe'])
-  // Only this feature matters to clients. The others concern the internals of brokers.
+  // Only `group.version` matters to clients. The other features concern broker internals.
   shows('features', printed, /Feature: group\.version\s.*FinalizedVersionLevel: 1\s/)
   const upgrade = await tool('features', ['upgrade', '--feature', 'group.version=1', '--dry-run'])
   shows('features upgrade (UpdateFeatures)', upgrade, /group\.version can be upgraded to 1/)
@@ -90,7 +90,7 @@ async function electsLeaders(context: TestContext): Promise<void> {
   shows('leader-election', printed, /(Successfully completed leader election|Valid replica already elected)/)
 }
 
-/** Moves a replica to a free broker. Without one, the assignment stays the same. */
+/** Moves a replica to a spare broker, or resubmits the same assignment if there is none. */
 async function reassigns(context: TestContext): Promise<void> {
   const tool = toolOf(context)
   const ids = await brokers(context)

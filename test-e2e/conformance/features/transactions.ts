@@ -21,7 +21,10 @@ function values(records: readonly PlainRecord[]): string[] {
   return records.map(({ partition, value }) => `${partition} ${Buffer.from(value ?? '', 'base64').toString()}`).sort()
 }
 
-/** Checks what readers of committed records get: first another client, then the one under test. */
+/**
+ * Checks the records visible with `read_committed`, first with the reference client and then with the client under
+ * test.
+ */
 async function expectCommitted(context: TestContext, topic: string, records: readonly PlainRecord[]): Promise<void> {
   const expected = values(records)
   await eventually('the markers of the transaction (Fetch with read_committed)', async () => {
@@ -39,7 +42,7 @@ async function commitsAndAborts(context: TestContext): Promise<void> {
   const producer = 'only'
   const committed: PlainRecord[] = []
   await context.ask('openProducer', { producer, transactionalId: context.name })
-  // The next transaction begins while the markers of the one before are still being written.
+  // Each transaction begins while the previous one's markers are still being written.
   for (let number = 0; number < 10; number++) {
     const commit = number % 2 === 1
     const records = sampleRecords(PARTITIONS, 3, `${number}-${commit ? 'committed' : 'aborted'}`)

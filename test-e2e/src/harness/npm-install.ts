@@ -5,8 +5,8 @@ import { promisify } from 'node:util'
 const RETRY_DELAYS_MS = [10_000, 60_000]
 
 /**
- * Runs `npm install`, and retries it: npm gives up on a download that breaks off, and on a release whose dependencies are still being published.
- * Every failure is reported with npm's reason, also below `npm --silent`.
+ * Runs `npm install` with retries, because npm gives up on interrupted downloads and on releases whose dependencies are
+ * still being published. Reports npm's reason for every failure, even under `npm --silent`.
  */
 export async function npmInstall(
   args: readonly string[],

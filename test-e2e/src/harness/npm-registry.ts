@@ -55,7 +55,7 @@ export async function startNpmRegistry(directory: string, port: number): Promise
 
 function createUser(home: string, url: string): NodeJS.ProcessEnv {
   mkdirSync(home)
-  // npm does not publish without a token, and Verdaccio takes an unknown one for an anonymous user.
+  // npm needs a token to publish. Verdaccio treats an unknown token as an anonymous user.
   const settings = [
     `registry=${url}`,
     `${url.slice('http:'.length)}:_authToken=none`,
@@ -70,7 +70,7 @@ function createUser(home: string, url: string): NodeJS.ProcessEnv {
     YARN_NPM_REGISTRY_SERVER: url,
     YARN_UNSAFE_HTTP_WHITELIST: '127.0.0.1',
     YARN_ENABLE_TELEMETRY: 'false',
-    // Yarn and pnpm distrust a version that was published a moment ago.
+    // By default, Yarn and pnpm refuse versions that were only just published.
     YARN_NPM_MINIMAL_AGE_GATE: '0',
     pnpm_config_minimum_release_age: '0',
   }

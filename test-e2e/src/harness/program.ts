@@ -4,19 +4,22 @@ import { parseArgs, type ParseArgsOptionsConfig } from 'node:util'
 /** The grace period for cleaning up after a signal. */
 const GRACE_PERIOD_MS = 30_000
 
-/** The options of a program with their defaults: a string, false for a flag, a list for what can be given several times, and null without a default. */
+/**
+ * A program's options and their defaults. Use false for a flag, an array for a repeatable option, and null for no
+ * default.
+ */
 type Defaults = Readonly<Record<string, string | false | null | readonly string[]>>
 type Value<D> = D extends false ? boolean : D extends null ? string | undefined : D extends string ? string : string[]
 
 export interface Program<D extends Defaults> {
   readonly values: { readonly [K in keyof D]: Value<D[K]> }
-  /** Prints progress. If the program knows --json and it is given, standard output has only the report. */
+  /** Prints progress. With --json, it stays off standard output, which then carries only the report. */
   say(text: string): void
   /** The value of a numeric option. Throws unless it is an integer of at least `min`. */
   whole(name: keyof D & string, min: number): number
 }
 
-/** Reads the options of the command line. Every program also knows --help, which prints `usage` and exits. */
+/** Parses the command line options. --help prints `usage` and exits. */
 export function program<const D extends Defaults>(usage: string, defaults: D): Program<D> {
   const options: ParseArgsOptionsConfig = { help: { type: 'boolean' } }
   for (const [name, value] of Object.entries(defaults))
@@ -49,7 +52,7 @@ export async function exitWith(main: Promise<boolean>): Promise<never> {
 export function cleanAtSignal(clean: () => Promise<unknown>): void {
   let isExiting = false
   const end = (): void => {
-    // npm passes on a signal that the terminal has sent to the whole process group.
+    // The signal can arrive twice: from the terminal, and forwarded by npm.
     if (isExiting) return
     isExiting = true
     void Promise.race([clean(), sleep(GRACE_PERIOD_MS)]).finally(() => process.exit(1))

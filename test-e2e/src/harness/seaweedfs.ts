@@ -30,7 +30,7 @@ export async function startSeaweedFs(): Promise<SeaweedFs> {
   )
   const child = spawn(program, serverArguments(directory, ports), {
     cwd: directory,
-    // A new master stalls writes for 15 seconds if a bucket gets more than one volume.
+    // Use one volume per bucket. With more, a new SeaweedFS master stalls writes for 15 seconds.
     env: { ...process.env, WEED_MASTER_VOLUME_GROWTH_COPY_1: '1' },
     stdio: ['ignore', 'ignore', 'pipe'],
   })

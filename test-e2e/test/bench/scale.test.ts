@@ -3,9 +3,9 @@ import { inChild } from '../../src/bench/scale/children.ts'
 import type { Counts, SceneCounts } from '../../src/bench/scale/counts.ts'
 import { THIS_CHECKOUT } from '../../src/bench/scale/product.ts'
 
-/** The larger clusters have this many times the input. */
+/** The factor by which the large clusters exceed the small one. */
 const GROWTH = 4
-/** Random placement and the timing of entries move the counts a little. */
+/** The tolerance for counts, which vary slightly with replica placement and timing. */
 const TOLERANCE = 1.3
 
 async function countsOf(partitions: number, brokers: number): Promise<SceneCounts> {
@@ -28,7 +28,7 @@ describe('the work of the controller and of the metadata', () => {
     ])
   })
 
-  /** The counts that have grown by more than their factor. */
+  /** Returns the counts that grew by more than their allowed factor. */
   function excess(large: SceneCounts, fixture: keyof SceneCounts, factors: Partial<Counts>): string[] {
     if (small[fixture].steps === 0) throw new Error(`no steps were counted for ${fixture}`)
     return (Object.entries(factors) as [keyof Counts, number][])

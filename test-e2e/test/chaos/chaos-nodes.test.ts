@@ -1,4 +1,4 @@
-// Tests what the machines of the chaos harness do to a program, and how nodes of Millrace return from it.
+// Tests that the chaos harness's faults really affect a program, and that Millrace nodes recover from them.
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
@@ -70,7 +70,7 @@ describe.skipIf(missing !== null)(`nodes in namespaces${why}`, () => {
     await environment.links({ delayMs: 80 })
     expect(await ask(1, `/round-trip?to=${hostOf(2)}`)).toBeGreaterThanOrEqual(160)
     await environment.links({})
-    // A busy machine delays some round trips, a slow link all of them.
+    // Poll for one fast round trip: a busy machine delays only some, whereas a slow link delays all.
     await expect.poll(() => ask(1, `/round-trip?to=${hostOf(2)}`), { timeout: 60_000 }).toBeLessThan(160)
   })
 
@@ -116,7 +116,7 @@ describe.skipIf(missing !== null)(`a harness that ends without closing its names
 
   /** Runs a harness with one node in a process of its own. */
   async function harness(): Promise<ChildProcess> {
-    // After SIGKILL the logs remain.
+    // Use a directory that the test removes, because a killed harness leaves its logs behind.
     const directory = mkdtempSync(join(tmpdir(), 'millrace-harness-'))
     onTestFinished(() => rmSync(directory, { recursive: true, force: true }))
     const text = `

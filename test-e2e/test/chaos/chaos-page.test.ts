@@ -8,7 +8,10 @@ import { afterAll, describe, expect, it } from 'vitest'
 import { CHROMIUM, startBrowser } from '../../src/harness/browser/chromium.ts'
 
 const S = 1_000_000
-/** One write a second for a minute. The one at `lost` was acknowledged and is not in the log, where the next one has its offset. */
+/**
+ * Builds a report with one write per second for a minute. Write number `lost` is acknowledged but missing, and the next
+ * write reuses its offset.
+ */
 function reportOf(lost: number): ChaosReport {
   const history = Array.from({ length: 60 }, (_, at): Operation => {
     const value = { value: `w1:${at}`, offset: at > lost ? at - 1 : at }

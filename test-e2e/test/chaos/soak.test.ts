@@ -1,4 +1,4 @@
-// The small form of `npm run e2e -- soak`, which also measures memory.
+// A short version of `npm run e2e -- soak`. Only the full version measures memory.
 import { availableParallelism } from 'node:os'
 import { expect, it } from 'vitest'
 import { hasProc } from '../../src/harness/cluster/proc.ts'

@@ -4,7 +4,7 @@ import type { Handling } from '../../src/faults/orders/handlings.ts'
 
 const GOOD = { lost: [], committedEarly: [], outOfOrder: [], handledTooLate: [] }
 
-/** The order `number` of customer a, at the same offset of partition 0, handled within a millisecond. */
+/** Returns a 1 ms handling of customer a's order `number`, which is at offset `number` of partition 0. */
 function handling(number: number, startedMs: number, rest: Partial<Handling> = {}): Handling {
   const position = { partition: 0, offset: number, assignment: 'worker-1/1' }
   return { customer: 'a', number, startedMs, endedMs: startedMs + 1, ...position, ...rest }

@@ -17,7 +17,7 @@ const cluster = await createTestCluster({
 })
 afterAll(() => cluster.close())
 
-/** Returns a world in which renewals begin only when `renew` is called. */
+/** Returns a `ClientWorld` in which periodic offset recommits start only when `renew` is called. */
 function controlRenewals(): { world: ClientWorld; renew: () => void } {
   const { promise, resolve: renew } = Promise.withResolvers<void>()
   let isFirst = true

@@ -1,4 +1,4 @@
-// A worker that stands still for longer than its session may not go on with orders that others have handled meanwhile.
+// A worker that is paused beyond its session timeout must not resume orders that other workers have since handled.
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { OrderRun } from '../../src/faults/orders/order-run.ts'
 import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from '../../src/harness/cluster/process-cluster.ts'

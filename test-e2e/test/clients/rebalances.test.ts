@@ -11,7 +11,7 @@ import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from '../../src/harness/clust
 let cluster: ProcessCluster
 
 beforeAll(async () => {
-  // In the new protocol the broker sets these times. Use those of the members of the classic protocol.
+  // With KIP-848 the broker sets these timeouts, so configure the same values that the classic members use.
   cluster = await ProcessCluster.start(3, [
     ...FEW_INTERNAL_PARTITIONS,
     `group.consumer.session.timeout.ms=${CLASSIC_TIMES.sessionTimeout}`,

@@ -87,7 +87,7 @@ describe('with all replicas in sync', () => {
     for (const acks of [0, 1, -1] as const) {
       await view.askNode(leader, async (wire) => {
         expect((await wire.produce(TOPIC, `raw${acks}`, { acks })).error).toBe(0)
-        // Responses of a connection are in order, so after this one the record before has been written.
+        // A connection's requests are handled in order, so this response proves that the previous record was written.
         await wire.listOffset(TOPIC, -1)
       })
       expect(await kafkaJsProduce(acks, `js${acks}`)).toBe('ok')

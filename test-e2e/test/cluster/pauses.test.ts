@@ -8,7 +8,7 @@ import { readBack } from '../../src/harness/cluster/clients/read-back.ts'
 import { compare, KafkaJsWriter, longestGap, progress } from '../../src/harness/cluster/clients/writers.ts'
 import { Wire } from '../../src/harness/cluster/clients/wire.ts'
 
-/** Longer than the session of a broker, which is 9 s. */
+/** The pause exceeds the broker session timeout of 9 s. */
 const PAUSE_MS = 12_000
 const NOT_LEADER = 6
 
@@ -16,7 +16,7 @@ const NOT_LEADER = 6
 interface Seen {
   readonly victim: number
   readonly newLeader: number
-  /** The first responses on connections from before the pause, to requests sent during the pause (`duringPause`) and just after it (`afterPause`). */
+  /** The first responses on existing connections, for requests sent during the pause and just after it. */
   readonly duringPause: readonly { request: string; error: number }[]
   readonly afterPause: readonly { request: string; error: number; offset?: number }[]
   readonly lost: readonly string[]
@@ -49,7 +49,7 @@ async function pauseLeader(cluster: ProcessCluster, view: ClusterView, choose: '
   const victim = replicas[0] as number
   await view.createTopic(topic, [replicas], { 'min.insync.replicas': '2' })
   await view.inSync(topic, 3)
-  // kafkajs updates its metadata only from nodes to which it is connected, so one of them must not be the paused node.
+  // Bootstrap from the other nodes, because kafkajs refreshes metadata only from nodes that it is connected to.
   const bootstrap = cluster.nodes.filter(({ id }) => id !== victim).map(({ port: at }) => `127.0.0.1:${at}`)
   const writer = await new KafkaJsWriter(bootstrap, topic, 500).leisurely().start()
   await progress(writer, 100)
@@ -89,7 +89,6 @@ async function pauseLeader(cluster: ProcessCluster, view: ClusterView, choose: '
   return { victim, newLeader, duringPause, afterPause, lost, stale, gapMs, writableMs }
 }
 
-/** A cluster with a paused node, and the results. */
 interface Paused {
   readonly cluster: ProcessCluster
   readonly view: ClusterView

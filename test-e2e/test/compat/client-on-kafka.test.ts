@@ -1,5 +1,5 @@
-// Millrace's brokers repair some hazards that Apache Kafka has, so only Kafka can show that the client handles them
-// itself. Needs Java and Kafka's jars. The tests run concurrently, because offsets expire after a minute at the earliest.
+// Runs the client against Apache Kafka, because Millrace's brokers remove some hazards that the client must also handle
+// itself. Needs Java and Kafka's jars. The tests run concurrently, because offsets take at least a minute to expire.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Client, createClient, type GroupConsumer, type GroupConsumerOptions, text } from '@millrace/client'
 import { afterAll, beforeAll, describe, it, vi } from 'vitest'
@@ -92,7 +92,7 @@ describe.skipIf(!hasKafka)('on Apache Kafka', { concurrent: true, timeout: 300_0
     await vi.waitUntil(() => members.paused.assignment.length > 0, WAIT)
     members.paused.pause({ topic, partition: 0 })
 
-    // Nobody renews these two offsets, so they show when Kafka has removed all that are older.
+    // These two offsets are never recommitted, so their expiry shows that Kafka has removed all older ones.
     await client.admin.groups.alterOffsets('first-unused', offsets)
     await sleep(5_000)
     await client.admin.groups.alterOffsets('second-unused', offsets)
@@ -101,7 +101,7 @@ describe.skipIf(!hasKafka)('on Apache Kafka', { concurrent: true, timeout: 300_0
       await vi.waitUntil(() => brief.assignment.length > 0, WAIT)
       await sleep(1_000)
     }
-    // Without time to close, only the periodic renewal counts. The group then loses the member as after a crash.
+    // Close without a final commit, as in a crash, so that only the periodic recommit can keep the offset alive.
     await members.automatic.close({ timeoutMs: 0 })
     await client.admin.groups.removeMembers('automatic')
     await Promise.all(Object.values(members).map((member) => member.close()))

@@ -11,7 +11,7 @@ import { stepText } from '../../src/compat/compare/sequence.ts'
 import { PROPERTIES } from '../../src/compat/compare/settings.ts'
 
 const recordings = parseRecordings(readFileSync(new URL('kafka-answers.txt', import.meta.url), 'utf8'))
-/** How long a request must have no answer to count as one that waits. A busy machine needs more than the first. */
+/** Increasing timeouts after which a request counts as blocked. The longer ones are for busy machines. */
 const SETTLE_MS = [20, 200, 1000]
 const prefixes = new Prefixes()
 let cluster: TestCluster

@@ -32,7 +32,7 @@ function hasDeletedAndCompacted(node: NodeProcess): boolean {
 describe.skipIf(!hasKafka)('Kafka’s dump tool', () => {
   let cluster: ProcessCluster
   let view: ClusterView
-  /** How often `write` has written with every codec. */
+  /** The number of rounds of `write`, each of which uses every codec. */
   let rounds = 0
   /** The reason why node 3 has no small disk, or null if it has one. */
   let refusal: string | null = 'not mounted yet'
@@ -65,7 +65,8 @@ describe.skipIf(!hasKafka)('Kafka’s dump tool', () => {
   async function write(goesOn: () => boolean): Promise<void> {
     await using client = createClient({ bootstrap: cluster.bootstrap })
     for (; goesOn(); rounds++) {
-      // kafkajs gives up a transaction when its connection breaks. The next one with the same id ends it.
+      // Retry, because kafkajs abandons a transaction when its connection breaks. The next producer with the same ID
+      // ends it.
       await waitFor('transactions', 60_000, () => writeTransactions().then(() => true))
       for (const compression of CODECS) {
         const producer = client.producer({ compression })

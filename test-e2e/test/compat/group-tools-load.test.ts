@@ -1,5 +1,5 @@
-// Compares Kafka's kafka-consumer-groups with `millrace group describe`, for twenty groups, while records are written and
-// offsets committed. The values of one tool must be between the values of the other before and after.
+// Compares Kafka's kafka-consumer-groups with `millrace group describe` for twenty groups under load. One tool's values
+// must lie between the values that the other reports just before and just after.
 import { execFile } from 'node:child_process'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
@@ -112,7 +112,7 @@ describe.skipIf(!hasKafka)('kafka-consumer-groups and millrace group describe un
 
   it('were tested under load', async () => {
     const [writtenBefore, commitsBefore] = [written, commits]
-    // A single call may be over before the next write.
+    // Repeat the call, because a single one could finish between two writes.
     for (let round = 0; round < 10; round++) await theirs()
     expect(written).toBeGreaterThan(writtenBefore)
     expect(commits).toBeGreaterThan(commitsBefore + MOVING.length)

@@ -1,4 +1,5 @@
-// Compares what kafka-configs prints about client quotas with what it prints for Apache Kafka. MILLRACE_REWRITE=1 records the answers of Apache Kafka.
+// Checks that kafka-configs prints the same client quota output for Millrace as for Apache Kafka. MILLRACE_REWRITE=1
+// records Kafka's output again.
 import { createTestCluster } from '@millrace/testing'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
@@ -14,7 +15,7 @@ const APP = '--entity-type clients --entity-name app'
 const ANY_CLIENT = '--entity-type clients --entity-default'
 const ADDRESS = '--entity-type ips --entity-name 127.0.0.1'
 const ANY_ADDRESS = '--entity-type ips --entity-default'
-/** All that there can be a quota for, and a limit of its own for each. */
+/** Every kind of quota entity, each with a distinct limit. */
 const ENTITIES = [
   ALICE,
   ANY_USER,
@@ -35,7 +36,7 @@ const COMMANDS: readonly string[] = [
   ...[...ENTITIES, ...ADDRESSES].map(({ entity, limit }) => `--alter --add-config ${limit} ${entity}`),
   ...EVERYTHING,
   ...[...ENTITIES, ...ADDRESSES].map(({ entity }) => `--describe ${entity}`),
-  // The short form, several limits, and those with a fraction.
+  // Short-form options, several limits at once, and fractional values.
   '--alter --user alice --add-config consumer_byte_rate=2048,request_percentage=12.5,controller_mutation_rate=0.5',
   '--alter --user-defaults --client app --add-config consumer_byte_rate=1e6',
   '--describe --user alice',
@@ -52,13 +53,13 @@ const COMMANDS: readonly string[] = [
   '--describe --entity-type users',
   '--describe --user 100%+é --client a/b:c',
   '--alter --user CN=ann,O=Example --delete-config producer_byte_rate',
-  // The same command shows passwords, too.
+  // The same command also shows SCRAM credentials.
   '--alter --user alice --add-config SCRAM-SHA-256=[iterations=8192,password=secret]',
   '--describe --entity-type users',
   `--describe ${ALICE}`,
   `--describe ${ALICE} ${APP}`,
   `--alter --delete-config SCRAM-SHA-256 ${ALICE}`,
-  // Mistakes.
+  // Invalid commands.
   `--alter --add-config producer_byte_rate=0 ${ALICE}`,
   `--alter --add-config producer_byte_rate=-1 ${ALICE}`,
   `--alter --add-config producer_byte_rate=1.5 ${ALICE}`,
@@ -73,7 +74,7 @@ const COMMANDS: readonly string[] = [
   `--alter --add-config connection_creation_rate=1 ${ADDRESS} ${ALICE}`,
   '--describe --user nobody',
   '--describe --ip 10.0.0.1',
-  // In the end there is nothing.
+  // Finally, delete all quotas.
   ...ENTITIES.map(({ entity }) => `--alter --delete-config producer_byte_rate ${entity}`),
   ...ADDRESSES.map(({ entity }) => `--alter --delete-config connection_creation_rate ${entity}`),
   `--alter --delete-config consumer_byte_rate,request_percentage,controller_mutation_rate ${ALICE}`,
@@ -83,7 +84,7 @@ const COMMANDS: readonly string[] = [
   ...EVERYTHING,
 ]
 
-/** What the tool prints. Quotas have no order, each broker has its own words for errors, and stack traces are those of the tool. */
+/** Returns the tool's output, normalized to ignore quota order, broker-specific error text and stack traces. */
 async function answerOf(bootstrap: string, command: string): Promise<string> {
   const { status, out, err } = await kafkaTool('configs', ['--bootstrap-server', bootstrap, ...command.split(' ')])
   const printed = `${out}\n${err}`
@@ -102,7 +103,7 @@ async function transcript(bootstrap: string): Promise<string> {
   return `${answers.join('\n\n')}\n`
 }
 
-/** Asks Apache Kafka, and keeps its answers. */
+/** Records Apache Kafka's output as the expected result. */
 async function record(): Promise<void> {
   const few = ['offsets.topic.replication.factor=1', 'transaction.state.log.replication.factor=1']
   const kafka = await ProcessCluster.start(1, few, apacheKafka())

@@ -8,7 +8,7 @@ import { afterAll, expect, it } from 'vitest'
 import { JAVA_OPTIONS } from '../../conformance/clients/java-clients.ts'
 import { pathWithMillrace } from '../../src/harness/cluster/node-program.ts'
 
-/** Detects a hang. The first run downloads and compiles the clients. */
+/** A timeout that only detects hangs. The first run has to download and compile the clients. */
 const TIMEOUT_MS = 1_200_000
 
 const directory = mkdtempSync(join(tmpdir(), 'millrace-recipes-'))
@@ -23,7 +23,10 @@ function has(program: string, ...args: string[]): boolean {
   return spawnSync(program, args, { stdio: 'ignore' }).status === 0
 }
 
-/** Resolves with the output when nobody can add to it, so only after the recipe has stopped its `millrace dev`. */
+/**
+ * Runs a recipe and returns its output. Resolves only when the pipes close, so the recipe must have stopped its
+ * `millrace dev`.
+ */
 async function run(recipe: string, program: string, ...args: string[]): Promise<string> {
   const env = {
     ...process.env,
@@ -42,7 +45,7 @@ async function run(recipe: string, program: string, ...args: string[]): Promise<
 
 it.skipIf(!has('python3', '-m', 'pip', '-V'))('the recipe for pytest passes', { timeout: TIMEOUT_MS }, async () => {
   await run('python', 'python3', '-m', 'pip', 'install', '--no-compile', '--target', '.', '-r', 'requirements.txt')
-  // Without the plugins that this machine may have.
+  // Disable any pytest plugins installed on this machine.
   const output = await run('python', 'python3', '-m', 'pytest', '--disable-plugin-autoload', 'test_orders.py')
   expect(output).toContain('1 passed')
 })

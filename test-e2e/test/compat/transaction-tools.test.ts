@@ -1,4 +1,4 @@
-// Kafka's kafka-transactions finds and aborts transactions, also one that no coordinator ends any more.
+// Tests that Kafka's kafka-transactions tool finds and aborts transactions, including hanging ones.
 import { createClient } from '@millrace/client'
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { execFile } from 'node:child_process'
@@ -9,7 +9,7 @@ import { hasKafka, kafkaTool } from '../../src/harness/cluster/clients/kafka-too
 import { CLI } from '../../src/harness/cluster/node-program.ts'
 
 const TOPIC = 'orders'
-/** Older than any transaction can be, so that `find-hanging` looks at it. */
+/** An age above the maximum transaction timeout, so that `find-hanging` considers the transaction. */
 const TWENTY_MINUTES_MS = 20 * 60_000
 /** A row of `find-hanging`: topic, partition, producer id and epoch, coordinator epoch, first offset. */
 const HANGING = /^orders\s+1\s+\d+\s+\d+\s+-?\d+\s+(\d+)\s/m
@@ -22,7 +22,7 @@ describe.skipIf(!hasKafka)('kafka-transactions', () => {
   beforeAll(async () => {
     const properties = {
       'transaction.state.log.num.partitions': '1',
-      // Each check writes an open transaction again, also one that a test has removed from the log.
+      // Postpone the timeout check. It rewrites open transactions to the log, including one that a test has removed.
       'transaction.abort.timed.out.transaction.cleanup.interval.ms': '3600000',
     }
     cluster = await createTestCluster({ nodes: 1, properties })
@@ -54,9 +54,9 @@ describe.skipIf(!hasKafka)('kafka-transactions', () => {
     await transaction.send({ topic: TOPIC, messages: [{ partition, value: 'open', timestamp: `${timestamp}` }] })
   }
 
-  /** Removes a transactional id from the log of its coordinator, which reads the log again when it starts. */
+  /** Deletes a transactional ID from the coordinator's log, so that the coordinator forgets it on restart. */
   async function forget(transactionalId: string): Promise<void> {
-    // Only Kafka's own tools may write to internal topics.
+    // Use the client ID of Kafka's tools, the only one that may write to internal topics.
     const client = createClient({ bootstrap: [...cluster.bootstrap], clientId: '__admin_client' })
     const key = Buffer.concat([Buffer.from([0, 0, 0, transactionalId.length]), Buffer.from(transactionalId)])
     await client.producer().send({ topic: '__transaction_state', partition: 0, key, value: null })
@@ -81,7 +81,7 @@ describe.skipIf(!hasKafka)('kafka-transactions', () => {
     expect(await tool('find-hanging', '--broker-id', '1')).not.toContain(TOPIC)
   })
 
-  /** Ends what hangs in partition 1 with one of the tools. */
+  /** For each tool, a function that aborts the hanging transaction in partition 1. */
   const aborts: Record<string, (start: string) => Promise<string>> = {
     'kafka-transactions': (start) => tool('abort', '--topic', TOPIC, '--partition', '1', '--start-offset', start),
     'millrace transaction': async () => {

@@ -7,7 +7,9 @@ import { Fixture } from '../../src/faults/connector-kills/scene.ts'
 
 const SEED = Number(process.env['MILLRACE_SEED'] ?? 1)
 const KILLED = Array.from({ length: inject('depth') }, () => ['broker', 'worker'] as const).flat()
-/** Each transaction of a database becomes one on three brokers, and these take most of the processor time. */
+/**
+ * A long pause between database transactions, because each becomes a CPU-intensive Kafka transaction on three brokers.
+ */
 const PAUSE_MS = 200
 
 let fixture: Fixture

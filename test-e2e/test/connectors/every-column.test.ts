@@ -11,7 +11,7 @@ import { type Server, SERVERS } from '../../src/harness/every-column/servers.ts'
 import { KillableWorker } from '../../src/harness/cluster/killable-worker.ts'
 
 const SESSION_MS = 30_000
-/** Each look takes requests to the worker and a new consumer or a query. */
+/** A long polling interval, because each poll needs requests to the worker and a new consumer or query. */
 const SELDOM = { interval: 200 }
 const JSON_WITH_SCHEMAS = {
   'key.converter': 'JsonConverter',
@@ -39,7 +39,7 @@ afterAll(async () => {
   rmSync(directory, { recursive: true })
 })
 
-/** Two rows with the values of all columns, and one with what the database itself puts there. */
+/** Inserts two rows with explicit values in all columns, and one with the database's defaults. */
 async function insertRows({ ask, columns, quote }: Server, first: number): Promise<void> {
   const written = columns.filter(({ values }) => values !== undefined)
   const names = written.map((column) => quote(nameOf(column))).join(', ')
@@ -72,7 +72,7 @@ async function changesFrom(name: string, topic: string, count: number): Promise<
   return changesIn(topic)
 }
 
-/** The columns that have other values in a table of the sink. */
+/** Returns the columns whose values differ in a table that the sink wrote. */
 async function differences(server: Server, table: 'copied' | 'created'): Promise<readonly string[]> {
   const all = server.columns.filter(({ created, isUnread }) => table === 'copied' || (created !== null && !isUnread))
   const differing: string[] = []

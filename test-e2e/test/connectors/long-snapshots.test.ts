@@ -1,4 +1,4 @@
-// Limits that PostgreSQL has since versions 17 and 18. Other tests of the connector run on version 15.
+// Tests timeouts that were added in PostgreSQL 17 and 18. The connector's other tests run on version 15.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -9,7 +9,7 @@ import { CAN_INSTALL, startInstalled } from '../../src/harness/every-column/inst
 import { KillableWorker } from '../../src/harness/cluster/killable-worker.ts'
 
 const SESSION_MS = 30_000
-/** The connector uses its slot every two or three seconds. */
+/** The idle timeout, a little above the two to three seconds between the connector's uses of its slot. */
 const IDLE_LIMIT = '5s'
 const WAITING = "SELECT pid FROM pg_locks WHERE locktype = 'advisory' AND NOT granted"
 
@@ -58,7 +58,7 @@ it.skipIf(!CAN_INSTALL)('a snapshot takes longer than PostgreSQL 18 allows progr
   const usedLater = async (): Promise<unknown> =>
     (await sql.query('SELECT FROM pg_replication_slots WHERE inactive_since > $1', [limits[0]?.end])).rowCount
   await expect.poll(usedLater).toBe(1)
-  // It is then that PostgreSQL gives up slots.
+  // PostgreSQL invalidates idle slots during a checkpoint.
   await sql.query('CHECKPOINT')
   expect(await waiting()).toEqual(snapshot)
   await sql.query('SELECT pg_advisory_unlock(1)')

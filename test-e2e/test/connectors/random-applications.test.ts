@@ -1,4 +1,5 @@
-// Small rounds of `npm run e2e -- random-applications`: at depth 1, one act for each database, in which its only worker is killed.
+// Small rounds of `npm run e2e -- random-applications`. At depth 1, each database gets one pass, in which the only
+// worker is killed.
 import { join } from 'node:path'
 import { HAS_SERVERS } from '@millrace/test-servers'
 import { expect, inject, it } from 'vitest'

@@ -1,4 +1,5 @@
-// `millrace connector verify` beside what else goes on: a database that rounds, other connectors, and new settings.
+// Tests `millrace connector verify` with a database that rounds values, with other connectors, and during
+// reconfiguration.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -42,7 +43,7 @@ function begin(connector: string, query = ''): Promise<Response> {
   return fetch(`${fixture.url}/connectors/${connector}/verify?${query}`, { method: 'POST' })
 }
 
-/** The error, or the differences and the reasons for what is not verified. */
+/** Returns the verification's error, or else its differences and its reasons for skipping anything. */
 async function findings(answer: Response | Promise<Response>): Promise<readonly string[]> {
   const line = (await (await answer).text()).trim().split('\n').at(-1) ?? ''
   const last = JSON.parse(line) as { readonly report: Report } | { readonly error: string }
@@ -53,7 +54,7 @@ async function findings(answer: Response | Promise<Response>): Promise<readonly 
   ])
 }
 
-/** Stores rows, given as JSON, in the table with the name of their topic. */
+/** Writes JSON rows to a topic, and creates a sink that stores them in a table of the same name. */
 async function sinkOf(topic: string, rows: readonly string[], more: Readonly<Record<string, string>> = {}) {
   await fixture.client.admin.createTopic({ name: topic, partitions: 1 })
   await fixture.client.producer().sendAll(rows.map((value) => ({ topic, value })))
@@ -118,7 +119,7 @@ describe.skipIf(!HAS_SERVERS)('the verification of a sink', () => {
   })
 
   describe('beside a repair of its topic', () => {
-    /** A user has left and registered again, and the connector has heard of neither. */
+    /** Sets up a stale copy: a user was deleted and recreated, and the connector missed both changes. */
     async function staleCopy(table: string): Promise<{ readonly source: string; readonly sink: string }> {
       const publish = (what: string): string => `ALTER PUBLICATION ${table} SET (publish = '${what}')`
       for (const name of [table, `${table}_copy`])
@@ -169,7 +170,7 @@ describe.skipIf(!HAS_SERVERS)('the verification of a source', () => {
     const items = await fixture.capture('items', { 'database.server.id': '77' })
     for (const sql of ['SET sql_log_bin = 0', 'DELETE FROM orders', 'SET sql_log_bin = 1']) await fixture.sql.query(sql)
     expect(await findings(begin(orders, 'repair=true'))).toEqual([])
-    // A verification waits for its connector.
+    // Verifying also waits for the connector to catch up.
     expect(await findings(begin(items))).toEqual([])
     const topics = await fixture.client.admin.listTopics()
     expect(topics.map(({ name }) => name)).not.toContain(`${items}.${fixture.schema}.orders`)

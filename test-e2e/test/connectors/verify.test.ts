@@ -1,4 +1,4 @@
-// `npm run e2e -- verify` with few rows, and what else `millrace connector verify` meets.
+// A small run of `npm run e2e -- verify`, plus edge cases of `millrace connector verify`.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -35,7 +35,7 @@ async function verified(connector: string, query = ''): Promise<Report> {
   return last.report
 }
 
-/** The differences of the only table, and the reasons for what is not verified. */
+/** Returns the differences in the report's only table, and the reasons for skipping anything. */
 function findings({ tables }: Report): readonly string[] {
   expect(tables).toHaveLength(1)
   return tables.flatMap(({ differences, unverified }) => [
@@ -54,7 +54,7 @@ async function run(...statements: readonly string[]): Promise<void> {
   for (const statement of statements) await fixture.sql.query(statement)
 }
 
-/** Changes rows without the connector hearing of it. */
+/** Changes rows in a way that the connector cannot see. */
 async function unlogged(table: string, ...statements: readonly string[]): Promise<void> {
   if (fixture.name !== 'postgres') return run('SET sql_log_bin = 0', ...statements, 'SET sql_log_bin = 1')
   const publish = (what: string): string => `ALTER PUBLICATION ${table} SET (publish = '${what}')`
@@ -252,7 +252,7 @@ describe.skipIf(!HAS_SERVERS).each(DATABASES)('millrace connector verify with %s
         await run(`CREATE TABLE ${table} (id int PRIMARY KEY, mail text UNIQUE)`)
       const source = await fixture.capture('users')
       await run("INSERT INTO users VALUES (1, 'a')", "UPDATE users SET mail = 'b'", "INSERT INTO users VALUES (2, 'a')")
-      // A verification waits for its connector.
+      // Verifying also waits for the connector to catch up.
       await verified(source)
       sink = await fixture.copy('users', { 'batch.size': '1' })
       await verified(sink)

@@ -1,4 +1,4 @@
-// Every page of the console in a real browser, of a cluster in which everything that can have markup has it.
+// Opens every console page in a real browser, on a cluster with HTML markup in every name and value that allows it.
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { createClient } from '@millrace/client'
@@ -13,7 +13,7 @@ const GROUP = encodeURIComponent(MARKUP)
 const DESKTOP = { width: 1280, height: 720 }
 const PHONE = 390
 
-/** Each address, and whether the page shows a text with markup. */
+/** The path of each page, and whether it displays a string that contains markup. */
 const PAGES: readonly (readonly [address: string, hasMarkup: boolean])[] = [
   ['/', true],
   ['/topics', false],
@@ -80,7 +80,7 @@ describe.skipIf(CHROMIUM === undefined)('a page of the console', () => {
       const isAnswer = message.text().startsWith('Failed to load resource')
       if (message.type() === 'error' && !isAnswer) errors.push(message.text())
     })
-    // The policy of the page refuses foreign scripts, but not those of the debugger.
+    // The page's Content Security Policy blocks external scripts, but not those injected through the debugger.
     await page.addInitScript(AXE)
     await page.goto(`${cluster.console}/groups`)
     await page.getByRole('link', { name: MARKUP }).waitFor({ timeout: 60_000 })
@@ -107,7 +107,7 @@ describe.skipIf(CHROMIUM === undefined)('a page of the console', () => {
   })
 })
 
-/** With what stands in fields. */
+/** Returns the page's text, including the values of form fields. */
 async function textOf(page: Page): Promise<string> {
   const fields = await page
     .locator('main :is(input, textarea)')
@@ -117,7 +117,7 @@ async function textOf(page: Page): Promise<string> {
 
 const AXE = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8')
 
-/** What people who use a keyboard, a screen reader or need contrast could not use. */
+/** Returns the serious accessibility violations, such as keyboard, screen reader and contrast problems. */
 async function seriousProblems(page: Page): Promise<readonly string[]> {
   const { violations } = await page.evaluate<AxeResults>("axe.run({ resultTypes: ['violations'] })")
   return violations

@@ -1,4 +1,5 @@
-// The questions that people bring to a console, in a real browser and against real processes: each begins at the start page, and tells how many clicks it takes.
+// Checks that the console answers typical user questions, in a real browser against real processes. Each case starts at
+// the home page and lists the clicks needed.
 import { appendFileSync } from 'node:fs'
 import { type Client, createClient } from '@millrace/client'
 import { TestCa } from '@millrace/test-servers'
@@ -15,7 +16,7 @@ const PARTITIONS = 3
 const RECORDS = 90
 const BEGIN_MS = Date.now()
 
-/** One order was written in each minute until now. */
+/** Returns an order's timestamp. Orders are one minute apart, ending now. */
 const timeOf = (order: number): number => BEGIN_MS - (PARTITIONS * RECORDS - order) * MINUTE_MS
 
 interface Question {
@@ -38,7 +39,7 @@ const QUESTIONS: readonly Question[] = [
   { question: 'Who is noisy?', clicks: [], answer: ['web-tracker'] },
   { question: 'Who deleted the topic?', clicks: [], answer: [/mara\s+deleted topic order-events/] },
   { question: 'Which topics are at risk?', clicks: ['Topics'], answer: [/promo-codes\s+one replica/] },
-  // A forecast takes ten minutes.
+  // A forecast needs ten minutes of data, so "measuring" is accepted too.
   {
     question: 'When is a disk full?',
     clicks: [],
@@ -118,7 +119,7 @@ describe.skipIf(CHROMIUM === undefined)('the console in a browser', () => {
     await page.getByLabel('User').fill(user)
     await page.getByLabel('Password').fill(USERS[user])
     await page.getByRole('button', { name: 'Log in' }).click()
-    // The first snapshot may still be under way.
+    // The console may still be reading the cluster's state for the first time.
     await page
       .getByRole('heading', { name: 'Brokers' })
       .or(page.getByRole('link', { name: 'Topics' }))

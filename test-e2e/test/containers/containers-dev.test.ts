@@ -12,7 +12,7 @@ import { readBack } from '../../src/harness/cluster/clients/read-back.ts'
 
 const RECIPES = join(import.meta.dirname, '../../recipes')
 const IMAGE = process.env['MILLRACE_IMAGE'] ?? 'millrace:local'
-/** Detects a hang. */
+/** A generous timeout that only detects hangs. */
 const TIMEOUT_MS = 240_000
 const BUILD_TIMEOUT_MS = 1_200_000
 
@@ -22,7 +22,9 @@ async function run(program: string, args: readonly string[], variables: object =
   return (await promisify(execFile)(program, args, { env: { ...process.env, ...variables } })).stdout
 }
 
-/** A command for an application that writes a record. Unlike `millrace produce`, it goes on after a busy machine has let it wait for seconds. */
+/**
+ * Returns a shell command that writes a record. It retries, because `millrace produce` may time out on a busy machine.
+ */
 function writing(bootstrap: string): string {
   return `for try in 1 2 3 4 5; do millrace produce orders -b ${bootstrap} -p 0 --value "order 1" && exit; done; exit 1`
 }

@@ -11,11 +11,11 @@ import {
 } from '../../src/harness/cluster/limited-containers.ts'
 import { PageClient } from '../../src/features/console/page-client.ts'
 
-/** Detects a hang. Three nodes that start on a busy machine need minutes. */
+/** A timeout that only detects hangs. Three nodes can take minutes to start on a busy machine. */
 const WAIT = { timeout: 240_000, interval: 250 }
 const BUILD_TIMEOUT_MS = 1_200_000
 
-/** Each takes what it is allowed to: for its records, its result, its sorting, or one value. */
+/** Queries that each use the maximum memory allowed: for input records, the result, sorting or a single value. */
 const LARGEST_QUERIES = [
   'select max(value) from scans',
   'select group_concat(value) from scans where offset < 120',

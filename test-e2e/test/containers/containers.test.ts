@@ -14,7 +14,7 @@ const deploy = join(import.meta.dirname, '../../../deploy')
 const TOPIC = 'containers'
 const RECORDS_BEFORE = 500
 const RECORDS_AFTER = 500
-/** Detects a hang. Three nodes that start on a busy machine need minutes. */
+/** A timeout that only detects hangs. Three nodes can take minutes to start on a busy machine. */
 const TIMEOUT_MS = 240_000
 const BUILD_TIMEOUT_MS = 1_200_000
 
@@ -33,7 +33,7 @@ beforeAll(async () => {
   const variables = Object.fromEntries([
     ...ports.map((port, at) => [`MILLRACE_PORT_${at + 1}`, String(port)]),
     ...httpPorts.map((port, at) => [`MILLRACE_HTTP_${at + 1}`, String(port)]),
-    // The engine may choose a port of the default range that a program of another test has.
+    // Reserve a port, because Docker could pick one from the default range that another test is using.
     ['MILLRACE_CONSOLE_PORT', String((await freePorts(1))[0])],
   ])
   environment = await new DockerComposeEnvironment(deploy, 'compose.yaml')

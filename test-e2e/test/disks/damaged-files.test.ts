@@ -82,7 +82,7 @@ describe('a node in a cluster of three', () => {
 
   const log = (data: string): string => segmentFiles(data, TOPIC, 0, '.log')[0] as string
   const index = (data: string, ending: string): string => segmentFiles(data, TOPIC, 0, ending)[0] as string
-  /** The directory of the present raft store. A node that has joined again has a new one. */
+  /** Returns the current Raft store's directory, which changes when a node rejoins. */
   const raft = (data: string): string => {
     const directory = join(data, '__cluster_metadata')
     const identity = JSON.parse(readFileSync(join(directory, 'quorum-identity.json'), 'utf8')) as { store?: string }
@@ -110,7 +110,7 @@ describe('a node in a cluster of three', () => {
     ['half a batch at the end', (data) => appendFileSync(log(data), readFileSync(log(data)).subarray(0, 100))],
     ['noise at the end', (data) => appendFileSync(log(data), Buffer.alloc(3_000, 0x5a))],
   ])('truncates %s of a log', async (_name, damage) => {
-    // All records must be in the log file, because records in the journal would be written over the damage.
+    // Wait until all records are in the segment file, or replaying the journal would overwrite the damage.
     await expectWhole()
     const lines = await comeBack(damage)
     expect(lines.map(({ event }) => event)).toContainEqual(expect.stringContaining('torn tail truncated'))
@@ -118,7 +118,7 @@ describe('a node in a cluster of three', () => {
   })
 
   it('quarantines a log with a damaged byte in its middle, and copies it from the leader', async () => {
-    // After a clean shutdown the node trusts the log. Without the epoch file it must read the whole log again.
+    // Also delete the epoch file to force a full scan, because a node trusts its log after a clean shutdown.
     const lines = await comeBack((data) => {
       flip(log(data), 20_000)
       rmSync(join(data, `${TOPIC}-0`, 'leader-epoch-checkpoint'), { force: true })

@@ -34,7 +34,7 @@ describe.skipIf(missing !== null)(`a node with a log directory on a disk of its 
       PARTITIONS.map(() => [1]),
     )
     await write('first', PARTITIONS)
-    // The disk is too small to get new replicas.
+    // Move the replicas explicitly, because the disk is too small to be chosen for new ones.
     await using client = createClient({ bootstrap: cluster.bootstrap })
     const { logDirs } = client.admin
     await logDirs.move(

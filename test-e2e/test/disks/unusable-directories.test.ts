@@ -16,14 +16,14 @@ import { type NodeProcess, ProcessCluster } from '../../src/harness/cluster/proc
 const REPLICATED = 'replicated'
 const ALONE = 'alone'
 const NUMBER_OF_RECORDS = 200
-/** Detects a process that does not end. On a busy machine its start alone can take 15 s. */
+/** How long to wait for a process to exit. On a busy machine, startup alone can take 15 s. */
 const END_MS = 120_000
 
 async function fill(cluster: ProcessCluster, view: ClusterView, topic: string): Promise<string[]> {
   const leader = (await view.partition(topic)).leader
   const values = Array.from({ length: NUMBER_OF_RECORDS }, (_, at) => `${topic}-${at}`)
   await withWire(cluster.node(leader).port, async (wire) => {
-    // The leader is known before it has created its log.
+    // Wait, because a leader appears in the metadata before it has created its log.
     await waitFor('the log', 5_000, async () => ((await wire.fetch(topic, 0)).error === 0 ? true : null))
     for (const value of values) expect((await wire.produce(topic, value)).error).toBe(0)
   })

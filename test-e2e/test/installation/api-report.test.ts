@@ -1,4 +1,4 @@
-// Shows what `npm run api` finds. Each case is a package of one declaration file, and they are compiled together.
+// Tests the checks of `npm run api`. Each case is a one-file package, and all cases are compiled together.
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { beforeAll, describe, expect, it } from 'vitest'
@@ -27,7 +27,7 @@ export declare function create(options: Options): Client;
 export declare const SETTINGS: { url: { type: 'STRING'; doc: 'A URL.'; }; };
 `
 
-/** Each change replaces a text of `RELEASED`. A break also has the beginning of its message. */
+/** Each change is a text replacement in `RELEASED`. Breaking changes also list the start of the expected message. */
 const BREAKS = [
   ['a renamed function', 'function create', 'function open', 'create is no longer exported'],
   ['a type that is not exported', 'export type Code', 'type Code', 'Code is no longer exported'],
@@ -81,7 +81,7 @@ const COMPATIBLE = [
   ["a setting's new description", 'A URL.', 'An address.'],
 ] as const
 
-/** The packages are named by their indexes. */
+/** Builds a report for each file, using its index as the package name. */
 function reportsOf(files: readonly string[]): ReadonlyMap<string, Report> {
   const workspace = { read: (path: string) => files[Number(path)] as string, locate: () => null }
   return createReports(workspace, new Map(files.map((_, index) => [String(index), String(index)])))

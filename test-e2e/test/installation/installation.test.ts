@@ -23,7 +23,10 @@ import { testPackedShop } from '../shop/packed.ts'
 import { HAS_WINE, runOnWindows } from '../../src/compat/windows/wine.ts'
 
 const root = join(import.meta.dirname, '../../..')
-/** Detects a hang. Two builds and six installations run side by side, and on a busy machine they take a quarter of an hour. */
+/**
+ * A timeout that only detects hangs. The two builds and six installations run in parallel, and take 15 minutes on a
+ * busy machine.
+ */
 const INSTALL_TIMEOUT_MS = 2_400_000
 /** The package that contains Node 22. npm has none for other platforms. */
 const NODE_22 = {
@@ -68,7 +71,7 @@ async function install(name: string, ...args: readonly string[]): Promise<string
 const tarballs = join(directory, 'tarballs')
 let packing: Promise<{ readonly stderr: string }> | undefined
 
-/** Makes the tarballs at the first call. Resolves with the warnings. */
+/** Builds the tarballs on the first call, and returns the build's warnings. */
 async function pack(): Promise<string> {
   const options = { cwd: root, env: environment(running) }
   packing ??= promisify(execFile)(process.execPath, ['scripts/pack.ts', tarballs], options)
@@ -169,12 +172,12 @@ const INSTALLERS = {
 }
 const installations: Record<string, Promise<string>> = {}
 
-/** Resolves with a project. The first call installs it, so that a test can run without those that it does not need. */
+/** Returns a test project, installing it on first use so that a test needs only its own projects. */
 function installation(name: keyof typeof INSTALLERS): Promise<string> {
   return (installations[name] ??= INSTALLERS[name]())
 }
 
-/** The installations run at the same time, because most of it is waiting for the registry. */
+/** Installs all projects in parallel, since installing is mostly waiting for the registry. */
 async function installAll(): Promise<void> {
   await Promise.all((Object.keys(INSTALLERS) as (keyof typeof INSTALLERS)[]).map(installation))
 }

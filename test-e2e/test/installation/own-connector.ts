@@ -44,7 +44,7 @@ async function shell(cwd: string, commands: string): Promise<string> {
   return stdout
 }
 
-/** `directory` does not exist yet. `tarballs` resolves with the directory that has them. */
+/** Defines the tests. `directory` must not exist yet, and `tarballs` resolves with the tarball directory. */
 export function testOwnConnector(directory: string, tarballs: () => Promise<string>, timeoutMs: number): void {
   const [connector, worker] = [join(directory, 'millrace-connect-events'), join(directory, 'worker')]
   let addresses: { readonly bootstrap: string; readonly url: string }
@@ -81,7 +81,7 @@ export function testOwnConnector(directory: string, tarballs: () => Promise<stri
 
   afterAll(() => stop?.())
 
-  /** Installs a second package with connectors, whose code imports the copy in the directory of the first one. */
+  /** Installs a second connector package, which imports the library copy in the first package's directory. */
   async function addOwnCopy(): Promise<void> {
     const own = join(connector, 'own-copy')
     mkdirSync(own)

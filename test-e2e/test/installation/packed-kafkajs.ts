@@ -54,7 +54,7 @@ export function testPackedKafkajs(directory: string, pack: () => Promise<string>
   let cluster: TestCluster
   let runs = 0
 
-  /** Resolves only if the program ends by itself. */
+  /** Runs a program and returns its output. The program must exit on its own. */
   async function run(command: string, ...args: readonly string[]): Promise<string> {
     const env = { ...outerEnvironment(), BROKER: cluster.bootstrap[0], TOPIC: `topic-${runs++}` }
     return (await promisify(execFile)(command, args, { cwd: project, env })).stdout

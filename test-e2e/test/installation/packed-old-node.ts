@@ -15,7 +15,7 @@ interface Installed {
 
 export function testOldNode(installed: () => Promise<Installed>, timeoutMs: number): void {
   let paths: Installed
-  /** A project inside the given one, so that its copy of `millrace` finds its dependencies. */
+  /** A project nested in `project`, so that its copy of `millrace` can resolve its dependencies. */
   let inner: string
   const command = (project = inner): string => join(project, 'node_modules/millrace/dist/millrace.cjs')
   const run = (arg: string, project = inner) => spawnSync(paths.oldNode, [command(project), arg], { encoding: 'utf8' })

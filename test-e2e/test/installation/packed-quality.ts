@@ -1,4 +1,4 @@
-// The tests of `installation.test.ts` for what npm's users see of a tarball before they run it.
+// The part of `installation.test.ts` that checks the tarballs' metadata and contents without running them.
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -7,7 +7,7 @@ import { runProgram } from '../../../packages/node/testing/test/run-program.ts'
 import { readManifest, ROOT, workspacePackages } from '../../../scripts/workspace.ts'
 import { npmInstall } from '../../src/harness/npm-install.ts'
 
-/** The versions are fixed, so that a new rule does not fail an unrelated change. */
+/** The linter versions are pinned, so that a new rule does not fail an unrelated change. */
 const LINTERS = ['publint@0.3.25', '@arethetypeswrong/cli@0.18.5']
 
 /** The manifests of the published packages. */
@@ -16,7 +16,7 @@ const PUBLISHED = [
   ...Array.from(workspacePackages(ROOT).values(), ({ manifest }) => manifest),
 ].filter((manifest) => manifest.private !== true)
 
-/** `directory` does not exist yet. `tarballs` resolves with the directory that has them. */
+/** Defines the tests. `directory` must not exist yet, and `tarballs` resolves with the tarball directory. */
 export function testPackedQuality(directory: string, tarballs: () => Promise<string>, timeoutMs: number): void {
   const lint = (name: string, ...args: string[]) => runProgram(directory, [join('node_modules', '.bin', name), ...args])
 

@@ -1,5 +1,5 @@
-// The tests of `installation.test.ts` that run the example of each installed README. Only addresses, credentials and
-// the times and sizes that a test would wait for are replaced.
+// The part of `installation.test.ts` that runs the example in each installed README. It changes only addresses,
+// credentials, and the intervals and sizes that would make a test slow.
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync, readFileSync, realpathSync, symlinkSync, writeFileSync } from 'node:fs'

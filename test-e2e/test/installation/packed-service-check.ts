@@ -15,7 +15,7 @@ process.stdout.write(report.verdict)`
 export function testPackedServiceCheck(install: () => Promise<string>, timeout: number): void {
   it('finds a bug with the command, and passes the correct service with the library', { timeout }, async () => {
     const cwd = await install()
-    // The other tests compile all files of the project, except those in hidden directories.
+    // Use a hidden directory, because other tests compile every other file in the project.
     mkdirSync(join(cwd, '.checked'))
     const node = (...args: string[]) => promisify(execFile)(process.execPath, args, { cwd })
     writeFileSync(join(cwd, '.checked/service.mts'), readFileSync(SERVICE))

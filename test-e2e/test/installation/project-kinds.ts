@@ -6,18 +6,18 @@ import { promisify } from 'node:util'
 import { beforeAll, expect, it } from 'vitest'
 import { outerEnvironment, programOf } from '../../../packages/node/testing/test/run-program.ts'
 
-/** What the tests use. All are paths. */
+/** The paths of the installations that the tests use. */
 export interface Installed {
   /** A project with all tarballs. The tests make their directories beside it. */
   readonly project: string
   /** The `node_modules` with the packages of `TOOLS`. */
   readonly tools: string
-  /** The program of the oldest Node that `engines` admits. */
+  /** The executable of the oldest Node version that `engines` allows. */
   readonly oldestNode: string
 }
 
 const BUN = `@oven/bun-${process.platform}-${process.arch === 'arm64' ? 'aarch64' : process.arch}`
-/** Vitest, jest and the newest TypeScript are those of this repository. */
+/** The tools to install. Vitest, Jest and the latest TypeScript come from this repository. */
 export const TOOLS = ['esbuild', `${BUN}@1`, 'typescript@5']
 
 const JEST = [programOf('jest', 'bin/jest.js'), '--cacheDirectory=cache', '--watchman=false', '--testTimeout=250000']
@@ -51,7 +51,7 @@ const FILES: Readonly<Record<string, string>> = {
   'everything.mts': EVERYTHING,
   'everything.cts': EVERYTHING,
   'client.cts': "export { Client } from '@millrace/client'",
-  // The compiler accepts this only if both kinds of modules have the same types, and the program only if they have the same classes.
+  // This compiles only if ESM and CommonJS share the same types, and runs only if they share the same classes.
   'mixed.mts': `import { Client } from '@millrace/client'
 import { Client as Required } from './client.cjs'
 const same: typeof Client = Required
@@ -135,7 +135,7 @@ export function testProjectKinds(paths: Installed): void {
     { version: 5, module: 'commonjs', moduleResolution: 'node10' },
   ])('has types for TypeScript $version with $module and $moduleResolution', async ({ version, ...options }) => {
     const compiler = version === 5 ? join(paths.tools, 'typescript', 'bin', 'tsc') : TYPESCRIPT
-    // Only the way to the declarations differs, and these were checked above.
+    // Test only module resolution here. The declarations themselves were checked above.
     const quick = { noEmit: true, skipLibCheck: true, lib: ['es5'], types: [] }
     expect(await compile(compiler, { ...options, ...quick }, ['everything.mts', 'everything.cts'])).toBe('')
   })

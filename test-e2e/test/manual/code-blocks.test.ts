@@ -5,7 +5,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { runProgram } from '../../../packages/node/testing/test/run-program.ts'
 
 const ROOT = join(import.meta.dirname, '../../..')
-/** Inside this package, so that imports resolve. */
+/** The project directory, which is inside this package so that imports resolve. */
 const PROJECT = join(ROOT, 'test-e2e/.cache/code-blocks')
 const TSCONFIG = {
   extends: join(ROOT, 'tsconfig.base.json'),
@@ -22,7 +22,7 @@ const TSCONFIG = {
 const ORDER = 'interface Order { customer: string, userId: string, total: number, createdAt: number }'
 const CLIENT = "client: import('@millrace/client').Client"
 const APP = "app: import('@millrace/streams').App"
-/** What the fragments of a page take from the reader's application. A page must import everything else. */
+/** The variables that each page's snippets may assume the application defines. They must import everything else. */
 const GIVEN: Readonly<Record<string, readonly string[]>> = {
   'develop/admin': [CLIENT],
   'develop/consumer': [CLIENT, 'url: string', 'charge: Handler', 'store: Handler', 'handle: Handler'],
@@ -46,8 +46,8 @@ const GIVEN: Readonly<Record<string, readonly string[]>> = {
 const TYPES = `${ORDER}; interface User {}; interface Payment {}; type Handler = (...values: unknown[]) => Promise<void>`
 
 /**
- * Joins the blocks of a page into one module that has the page's line numbers. Each block opens a scope, so it can use
- * and redeclare the names of earlier ones. Blocks that quote a source file are compiled with that file.
+ * Joins a page's code blocks into one module, preserving line numbers. Each block opens a nested scope, so it can use
+ * or redeclare earlier names. Blocks that quote a source file are skipped, since that file is compiled anyway.
  */
 function joinBlocks(text: string): string {
   const pieces = text.split(/^ *```ts$(.*?)^ *```$/ms)
@@ -57,7 +57,10 @@ function joinBlocks(text: string): string {
     .replaceAll(/^export (default )?/gm, '')
 }
 
-/** The programs that the reader saves as files. They must compile alone, and their names decide their module system. */
+/**
+ * Returns the programs that a page tells the reader to save. Each must compile alone, in the module system that its
+ * file name implies.
+ */
 function savedFiles(text: string): (readonly [name: string, code: string])[] {
   return text.split(/^## /m).flatMap((section) => {
     const name = /(?:save [\w ]+ as `|```ts\n\/\/ )([\w.-]+\.m?ts)/i.exec(section)?.[1]

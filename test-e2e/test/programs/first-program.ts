@@ -1,4 +1,4 @@
-// What a user writes first. `installation.test.ts` copies this file into a project of its own, compiles it there and runs it.
+// A typical first program. `installation.test.ts` compiles and runs it in a separate project.
 import { type Client, createClient, text } from '@millrace/client'
 import { createTestCluster } from '@millrace/testing'
 
@@ -6,7 +6,7 @@ const NUMBER_OF_ORDERS = 20
 
 await using cluster = await createTestCluster()
 await using client: Client = createClient({ bootstrap: cluster.bootstrap })
-// The cluster's own client is of the same class, so it can be passed to code that expects the user's.
+// The test cluster's client must be assignable to the `Client` type that the user imports.
 const admin: Client = cluster.client
 await admin.admin.createTopic({ name: 'orders', partitions: 3 })
 

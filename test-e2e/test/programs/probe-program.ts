@@ -1,5 +1,5 @@
-// A program in place of Millrace, which reports what its machine does to it. It is started like a node: `server --config FILE`. HTTP requests at the port
-// for clients are answered in JSON. Datagrams at the same port are counted, and returned if they ask for that.
+// A stand-in for a node that reports the effects of injected faults. It is started with `server --config FILE`. On the
+// client port, it answers HTTP requests with JSON, counts datagrams, and echoes them on request.
 import { createSocket } from 'node:dgram'
 import { closeSync, existsSync, fsyncSync, mkdirSync, openSync, readFileSync, writeSync } from 'node:fs'
 import { createServer } from 'node:http'

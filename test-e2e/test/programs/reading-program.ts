@@ -8,7 +8,7 @@ const retry = { initialRetryTime: 50, maxRetryTime: 500, retries: 5 }
 const kafka = new Kafka({ clientId: 'reader', brokers: bootstrap.split(','), logLevel: logLevel.NOTHING, retry })
 const consumer = kafka.consumer({ groupId, sessionTimeout: 6_000, heartbeatInterval: 500, retry })
 
-// End together with the test.
+// Exit when the test process does.
 process.once('disconnect', () => process.exit())
 consumer.on(consumer.events.GROUP_JOIN, ({ payload }) => {
   process.stdout.write(`${JSON.stringify(['owns', payload.memberAssignment[topic] ?? []])}\n`)

@@ -10,11 +10,11 @@ interface Order {
 
 type Compression = 'gzip' | 'snappy' | 'lz4' | 'zstd'
 
-/** The machine may be busy. */
+/** A long timeout, because the machine may be busy. */
 const TIMEOUT_MS = 200_000
 const AVRO = { type: 'record', name: 'Order', fields: [{ name: 'id', type: 'int' }] } as const
 const PROTOBUF = 'syntax = "proto3"; message Order { int64 id = 1; }'
-/** The same message as a `FileDescriptorProto`, which some clients register. */
+/** The Order message as an encoded `FileDescriptorProto`, which is the form that some clients register. */
 const DESCRIPTOR = 'CgtvcmRlci5wcm90byITCgVPcmRlchIKCgJpZBgBIAEoA2IGcHJvdG8z'
 
 /** Answers one order with an invoice, in a compressed batch. */
@@ -43,13 +43,16 @@ async function useFormats(cluster: TestCluster, client: Client, lz4: Compression
   }
 }
 
-/** Prints a line if all went well. A bundle has no packages with native code. */
+/**
+ * Runs the service, and prints a line on success. With `isBundled`, it avoids packages with native code, which a bundle
+ * lacks.
+ */
 export async function runService({ isBundled = false } = {}): Promise<void> {
   const cluster = await createTestCluster({ registry: true, timeoutMs: TIMEOUT_MS })
   const client = createClient({ bootstrap: cluster.bootstrap })
   try {
     await useFormats(cluster, client, isBundled ? 'gzip' : 'lz4')
-    // The program and the test cluster have the same classes.
+    // `instanceof` works only if the program and the test cluster share the same classes.
     const refusal = await cluster.client.admin.createTopic({ name: 'orders-avro' }).catch((error: unknown) => error)
     ok(refusal instanceof KafkaError)
   } finally {

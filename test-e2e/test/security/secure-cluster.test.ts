@@ -73,7 +73,7 @@ it('a node uses a renewed certificate without a restart, and nobody is disconnec
   const [{ certificate }] = listeners as [SaslListener]
   copyFileSync(ca.issue('/OU=nodes/CN=renewed').path, certificate?.path ?? '')
   const renewed = (): number => node.lines().filter(({ event }) => event.includes('uses the new certificate')).length
-  // The listener for clients and the one for nodes. One that looks while the file is being copied reads it again.
+  // Both the client and the inter-node listener must reload. If one reads a half-copied file, it retries.
   await waitFor('the new certificate', 20_000, () => (renewed() >= 2 ? true : null))
   await write(100, 'with the new certificate')
   expect(await written()).toBe(400)

@@ -25,7 +25,7 @@ it('the first example of the page about security leads to a record in a secured 
   const [start = '', use = ''] = example
     .replace('security init secure', `security init secure --port ${port}`)
     .split('\n\n')
-  // A process group of its own, so that one signal ends all nodes.
+  // Use a separate process group, so that one signal stops all nodes.
   const nodes = spawn('bash', ['-c', `${start}\nwait`], { cwd: directory, env, detached: true, stdio: 'ignore' })
   try {
     const isUp = (): Promise<boolean> =>

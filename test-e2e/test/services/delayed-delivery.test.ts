@@ -27,7 +27,7 @@ const ONE_NODE = [
 const LONG_WAIT = { timeout: 120_000, interval: 200 }
 const { write } = temporaryFiles()
 
-/** Users log in on the port that a node of Millrace has for HTTP. */
+/** Runs Apache Kafka with a SASL listener, on the port that a Millrace node would use for HTTP. */
 function kafkaWithUsers(): NodeProgram {
   const kafka = apacheKafka()
   const lines = (node: { readonly httpPort: number }): string[] => {

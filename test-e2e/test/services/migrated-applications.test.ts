@@ -1,4 +1,5 @@
-// A copy has the offsets of its source, but another topic ID. Applications that store topic IDs must recognize it.
+// A migrated topic keeps its offsets but gets a new topic ID. Applications that store topic IDs must still recognize
+// it.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -1,4 +1,4 @@
-// Topics, groups, rules and users move here from Apache Kafka. Needs Java and Kafka's jars.
+// Migrates topics, groups, ACLs and users from Apache Kafka. Needs Java and Kafka's jars.
 import { execFile } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -22,7 +22,7 @@ const SOURCE = [
   'metadata.log.max.record.bytes.between.snapshots=2000',
 ]
 const PAGE = join(import.meta.dirname, '../../../docs/operate/from-kafka.md')
-/** Tells a hang, and nothing about speed. */
+/** A generous timeout that only detects hangs. */
 const LONG_TIMEOUT = { timeout: 120_000, interval: 500 }
 const run = promisify(execFile)
 
@@ -91,7 +91,7 @@ describe.skipIf(!hasKafka)('from Apache Kafka', () => {
           if (isAborted) throw new Error('no')
         })
         .catch(() => undefined)
-    // A transaction has ended for its producer before its markers are written.
+    // Wait for the transaction markers, which are written only after the producer's call has returned.
     const partitions = [0, 1].map((partition) => ({ topic: 'payments', partition }))
     await expect.poll(() => source.admin.partitionOffsets(partitions, 'last-stable'), LONG_TIMEOUT).toEqual([6, 6])
     await source.producer().sendAll(['1', '2', '3'].map((value) => ({ topic: 'prices', key: 'apple', value })))

@@ -1,4 +1,5 @@
-// Clients match their patterns against the list of all topics. None may find a schedule there, but all can write to one.
+// Clients match subscription patterns against the list of all topics. Schedule topics must be hidden from that list,
+// but still be writable.
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import { Kafka } from '@millrace/kafkajs'

@@ -1,4 +1,5 @@
-// A few of the shop's ACLs, one for each situation. `npm run e2e -- shop-acls` removes all of them, and holds each to 30 s.
+// Removes a sample of the shop's ACLs, one per situation. `npm run e2e -- shop-acls` tests all of them, with a 30 s
+// limit each.
 import { expect, it, onTestFinished } from 'vitest'
 import { AclTrial, namesAcl, type Removal, REMOVALS } from '../../src/features/shop-acls/removals.ts'
 import { HAS_DATABASE } from './run.ts'

@@ -1,4 +1,4 @@
-// The test of `installation.test.ts` for the shop, which shares its tarballs.
+// The shop's test, which runs as part of `installation.test.ts` to reuse its tarballs.
 import { cpSync, readdirSync } from 'node:fs'
 import { delimiter, dirname, join } from 'node:path'
 import { expect, it } from 'vitest'
@@ -8,7 +8,7 @@ import { HAS_DATABASE, runShop } from './run.ts'
 
 const SHOP = join(import.meta.dirname, '../../../examples/shop')
 
-/** `directory` does not exist yet. `tarballs` resolves with the directory that has them. */
+/** Defines the test. `directory` must not exist yet, and `tarballs` resolves with the tarball directory. */
 export function testPackedShop(directory: string, tarballs: () => Promise<string>, timeoutMs: number): void {
   it.skipIf(!HAS_DATABASE)('starts with npm start, and ends with a clean verdict', { timeout: timeoutMs }, async () => {
     for (const name of ['package.json', 'src']) cpSync(join(SHOP, name), join(directory, name), { recursive: true })

@@ -9,7 +9,7 @@ import { HAS_DATABASE, runShop } from './run.ts'
 const START = join(import.meta.dirname, '../../../examples/shop/src/start.ts')
 const POLL = { timeout: 240_000, interval: 250 }
 
-/** A directory for TMPDIR, which the user of PostgreSQL can enter. */
+/** Creates a directory for TMPDIR that PostgreSQL's OS user can access. */
 function temporaryDirectory(): string {
   const directory = mkdtempSync(join(tmpdir(), 'millrace-start-'))
   chmodSync(directory, 0o755)
@@ -17,7 +17,7 @@ function temporaryDirectory(): string {
   return directory
 }
 
-/** The living processes that have inherited this TMPDIR, or name a file in it. */
+/** Returns the running processes that inherited this TMPDIR or have it in their arguments. */
 function processesIn(directory: string): string[] {
   const lines = execFileSync('ps', ['axeww', '-o', 'pid=,command='], { encoding: 'utf8', maxBuffer: 1 << 28 }).split(
     '\n',

@@ -1,4 +1,5 @@
-// Tests that the present version works with what released versions have left: clusters of other sizes, faulty batches and command lines.
+// Tests the current version against earlier releases: their clusters of various sizes, their faulty batches and their
+// CLIs.
 import { execFile } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -102,7 +103,7 @@ describe.each(releases)('release %s', (release) => {
     const often = { 'segment.ms': '100', 'min.cleanable.dirty.ratio': '0', 'max.compaction.lag.ms': '100' }
     await view.createTopic('prices', [[1]], { 'cleanup.policy': 'compact', ...often })
     const kafka = new Kafka({ brokers: cluster.bootstrap, logLevel: logLevel.NOTHING })
-    // The last batch of a producer keeps its header when its records are gone, so each value needs a producer of its own.
+    // Use a new producer for each value, because compaction keeps an emptied batch only if it is its producer's last.
     for (const value of ['old', 'new', 'newest']) {
       const producer = kafka.producer({ idempotent: true })
       await producer.connect()
@@ -119,7 +120,8 @@ describe.each(releases)('release %s', (release) => {
         ? true
         : null
     await waitFor('a compaction', 60_000, compacted)
-    // The first compaction may have seen only the first record. Clients cannot read the result of every release, so count on disk.
+    // Wait for full compaction, since the first pass may have seen only one record. Count on disk, because clients
+    // cannot read every release's compacted batches.
     const stored = (): number =>
       segmentFiles(cluster.node(1).data, 'prices', 0, '.log')
         .flatMap((file) => Array.from(splitBatches(readFileSync(file))))

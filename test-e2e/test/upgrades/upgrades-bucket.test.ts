@@ -77,7 +77,7 @@ it.runIf(releases.includes(LAST_RELEASE))(
     expect(await restore(unfinalized)).toEqual(['c', 'd'])
     const node = unfinalized.node(1)
     await node.kill('SIGTERM')
-    // The release does not start with a setting that it does not know.
+    // Remove the new setting, because the release refuses to start with an unknown one.
     writeFileSync(node.configFile, readFileSync(node.configFile, 'utf8').replace(UNFINALIZED, ''))
     node.start(released)
     await unfinalized.startAll()

@@ -1,4 +1,5 @@
-// Tests streams after an upgrade of the library: the state of each release goes on, and its examples and the code in its manual run unchanged.
+// Tests upgrades of the streams library. Each release's state must remain usable, and its examples and manual snippets
+// must run unchanged.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { rmSync, writeFileSync } from 'node:fs'
@@ -28,7 +29,7 @@ const WAIT_MS = 240_000
 const PROPERTIES = {
   'offsets.topic.num.partitions': '1',
   'transaction.state.log.num.partitions': '1',
-  // The records are older than the default.
+  // Disable retention, because the records are older than the default limit.
   'log.retention.ms': '-1',
 }
 
@@ -43,11 +44,11 @@ async function libraryIn(pathOf: (path: string) => string): Promise<Library> {
   return { ...(await load<typeof streams>(pathOf('packages/sdk/streams/src/index.ts'))), json: client.json }
 }
 
-/** Starts a worker on the cluster of the test, whichever brokers the options name. It is closed after the test at the latest. */
+/** Starts a worker on the test's cluster, overriding any brokers in `options`. It is closed when the test ends. */
 async function start(app: streams.App, options: Omit<streams.RunOptions, 'brokers'>): Promise<streams.Worker> {
   const worker = await app.run({
     ...options,
-    // The first releases know only `brokers`.
+    // Early releases call this option `brokers`.
     ...('bootstrap' in options ? { bootstrap: cluster.bootstrap } : { brokers: cluster.bootstrap }),
     sessionTimeout: '60s',
     commitInterval: '20ms',
@@ -63,7 +64,7 @@ async function send(name: string, inputs: readonly Input[]): Promise<void> {
   }
 }
 
-/** Waits until the application has the results that it has for these records without any interruption. */
+/** Waits until the application's results match those of an uninterrupted run on these inputs. */
 async function expectResults(name: string, inputs: readonly Input[]): Promise<void> {
   const driver = streams.testDriver(everyState(PRESENT, name))
   for (const input of inputs) {
@@ -77,7 +78,7 @@ async function expectResults(name: string, inputs: readonly Input[]): Promise<vo
   await expect.poll(found, { timeout: WAIT_MS, interval: 200 }).toEqual(wanted)
 }
 
-/** The first lines that an example prints, without its times. */
+/** Returns the first lines of an example's output, with times removed. */
 async function output(directory: string, example: string, count: number): Promise<string[]> {
   const child = spawn(process.execPath, [example, cluster.bootstrap.join()], {
     cwd: directory,
@@ -93,14 +94,14 @@ async function output(directory: string, example: string, count: number): Promis
   return lines
 }
 
-/** Waits for the results of all records, and checks that no step is without any. */
+/** Waits for the results of all records, and checks that every step produced some. */
 async function expectAllResults(name: string): Promise<void> {
   await expectResults(name, [...BEFORE, ...AFTER])
   const results = await cluster.records(`${name}-results`, { value: json<{ step: string }>() })
   expect(new Set(results.map(({ value }) => value?.step)).size).toBe(STEPS)
 }
 
-/** A log that adds its information to a list, as `TASK: MESSAGE`. */
+/** Returns a logger that appends info messages to `lines`, as `TASK: MESSAGE`. */
 function logTo(lines: string[]): Logger {
   const ignore = (): void => undefined
   const info: Logger['info'] = ({ task }, message) => void lines.push(`${String(task)}: ${message}`)
@@ -108,7 +109,7 @@ function logTo(lines: string[]): Logger {
   return log
 }
 
-/** How the pieces of code in the manuals begin. */
+/** Patterns that identify the manuals' code snippets by their first line. */
 const PIECES = {
   start: /^const worker = .*\n$/,
   queries: /^const totals = /,
@@ -126,7 +127,7 @@ const tested = releases.filter((release) => release !== FIRST_RELEASE)
 describe.each(tested)('streams of release %s', async (release) => {
   const checkout = await releasedCheckout(release)
   const pathOf = (path: string): string => join(checkout, releasedPath(release, path))
-  // Inside of this package, so that imports find the present version.
+  // The directory is inside this package, so that imports resolve to the current version.
   const directory = join(import.meta.dirname, `../../.cache/streams-${release}`)
   rmSync(directory, { recursive: true, force: true })
   copyExamples(pathOf(EXAMPLES), directory)
@@ -180,7 +181,10 @@ describe.each(tested)('streams of release %s', async (release) => {
     expect(support?.map((line) => /"team":"(\w+)"/.exec(line)?.[1])).toEqual(['billing', 'delivery', 'repair'])
   })
 
-  /** Runs pieces of the manual with the present version. Only the locations in the options of `run` are replaced. Returns the worker, its log, and what they print. */
+  /**
+   * Runs snippets from the manual with the current version, changing only the locations in the `run` options. Returns
+   * the worker, its log and the printed output.
+   */
   async function runManual(name: string, stateDir: string, starts: readonly RegExp[]) {
     const workers: streams.Worker[] = []
     const printed: unknown[][] = []
@@ -205,7 +209,7 @@ describe.each(tested)('streams of release %s', async (release) => {
     expect(find(...Object.values(PIECES)).toSorted()).toEqual(code.toSorted())
   })
 
-  // Earlier manuals show steps only in their example files.
+  // Earlier manuals have no such snippet, so this test is not defined for them.
   for (const source of find(PIECES.orders))
     it('have a manual whose steps give their results', async () => {
       const app = streams.streams('manual')

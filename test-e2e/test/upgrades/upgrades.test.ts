@@ -96,7 +96,7 @@ async function startMixed(release: string, protocol: string): Promise<void> {
     onTestFinished(() => ca.remove())
     for (const node of cluster.nodes) await addSaslListener(node, { ca, tls: false, peers: true })
   }
-  // The released nodes found the cluster, as they have done before any upgrade.
+  // Let the released nodes create the cluster, as they would have before a real upgrade.
   await cluster.startAll()
   await upgradeNode(cluster, 1)
 }
@@ -131,7 +131,7 @@ function checksums(directory: string): Readonly<Record<string, number>> {
   )
 }
 
-/** Starts a stopped node with a program that must exit with an error, and returns what that has printed. */
+/** Starts a stopped node with a program that is expected to fail, and returns its output. */
 async function refusalOf(id: number, program: NodeProgram): Promise<string> {
   const node = cluster.node(id)
   const [lines, errors] = [node.output().length, node.errors().length]
@@ -237,7 +237,7 @@ describe.each(releases)('release %s', (release) => {
     async (protocol) => {
       await startMixed(release, protocol)
       const replicas = { 'from-present': [1, 2], 'from-released': [2, 1] } as const
-      // Within a frame of HTTP/2, across several, and larger than the window of its flow control.
+      // The values fit in one HTTP/2 frame, span several, or exceed the flow control window.
       const values = [10, 16_300, 70_000, 900_000, 20].map((size) => `${size} `.padEnd(size, 'abcdefg'))
       for (const [topic, ids] of Object.entries(replicas)) {
         await view.createTopic(topic, [ids], { 'min.insync.replicas': '2' })

@@ -1,23 +1,24 @@
-// What an aged directory holds. Every record follows from its position, so that responses can be checked without a copy.
+// Describes the contents of an artificially aged log directory. Every record is derived from its position, so responses
+// can be checked without keeping a copy.
 
 export interface Sizes {
-  /** Segments of the one partition of `history`. */
+  /** The number of segments in the single-partition topic `history`. */
   readonly segments: number
-  /** Leader epochs of `history`; at most two for each segment. */
+  /** The number of leader epochs in the topic `history`, at most two per segment. */
   readonly leaderEpochs: number
-  /** Aborted transactions in the one partition of `payments`, each by a producer of its own. */
+  /** The number of aborted transactions in the single-partition topic `payments`, each from a different producer. */
   readonly abortedTransactions: number
-  /** Keys in the one partition of the compacted topic `profiles`. */
+  /** The number of keys in the compacted, single-partition topic `profiles`. */
   readonly keys: number
-  /** The last segment of each partition of `clicks`, the topic that is being written at the kill. */
+  /** The size of the last segment in each partition of `clicks`, the topic being written when the node is killed. */
   readonly lastSegmentBytes: number
-  /** What the node appends to each of them before the kill. */
+  /** The bytes appended to each partition of `clicks` before the node is killed. */
   readonly appendedBytes: number
 }
 
 export const MIB = 1024 * 1024
 
-/** A share of the full size. */
+/** Returns the full sizes multiplied by `scale`. */
 export function sizesAt(scale: number): Sizes {
   const scaled = (full: number, unit: number): number => Math.max(1, Math.round((full * scale) / unit)) * unit
   return {
@@ -38,15 +39,15 @@ export const CLICK_PARTITIONS = [0, 1, 2, 3] as const
 /** This partition of `clicks` begins with a record dated in the future, so its time index does not grow. */
 export const FUTURE_PARTITION = 3
 
-/** Where every log begins. */
+/** The start offset of every log. */
 export const FIRST_OFFSET = 5_000_000_000
 
 export const RECORDS_IN_BATCH = 5
 export const RECORDS_IN_SEGMENT = 2 * RECORDS_IN_BATCH
-/** A committed transaction follows this many aborted ones. */
+/** The number of aborted transactions before each committed one. */
 const COMMIT_EVERY = 100
 export const KEYS_IN_BATCH = 1000
-/** One of this many keys has a second value, which is not compacted yet. */
+/** One in this many keys has a second value that has not been compacted yet. */
 export const UPDATE_EVERY = 20
 export const CLICK_BYTES = 16 * 1024
 
@@ -61,7 +62,10 @@ export interface PartitionEnd {
 
 export class Contents {
   readonly sizes: Sizes
-  /** When `history` ends and the other topics were written. Their producers have not expired. */
+  /**
+   * The time at which `history` ends and the other topics were written. It is recent, so their producer IDs have not
+   * expired.
+   */
   readonly recentMs = Date.now() - HOUR_MS
 
   constructor(sizes: Sizes) {
@@ -77,13 +81,13 @@ export class Contents {
     ]
   }
 
-  // The value of a record of `history` is its offset.
+  // In the topic `history`, each record's value is its offset.
 
   get historyEnd(): number {
     return this.segmentAt(1)
   }
 
-  /** The base offset of the segment that follows this share of `history`. */
+  /** Returns the base offset of the segment at the fraction `share` of `history`. */
   segmentAt(share: number): number {
     return FIRST_OFFSET + Math.floor(this.sizes.segments * share) * RECORDS_IN_SEGMENT
   }
@@ -104,7 +108,7 @@ export class Contents {
     return (this.historyEnd - FIRST_OFFSET) / RECORDS_IN_BATCH
   }
 
-  // A transaction of `payments` is one record and a marker. Its number is the id of its producer.
+  // In `payments`, each transaction is one record and a marker. The transaction's number is also its producer ID.
 
   get transactions(): number {
     return (this.sizes.abortedTransactions / COMMIT_EVERY) * (COMMIT_EVERY + 1)

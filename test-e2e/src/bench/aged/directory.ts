@@ -1,4 +1,5 @@
-// Builds an aged log directory: a node creates the topics, and after its stop their logs are replaced and its metadata is made to fit them.
+// Builds an aged log directory. A node creates the topics and stops. Their logs are then replaced, and the metadata is
+// adjusted to match.
 import { globSync, readdirSync, rmSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
@@ -11,7 +12,7 @@ import { CLICK_PARTITIONS, CLICKS, type Contents, FIRST_OFFSET, HISTORY, MIB, PA
 import { LogFiles, writeCheckpoint } from './log-files.ts'
 import { LOG_WRITERS } from './logs.ts'
 
-/** A few records make these logs roll. */
+/** Segments that are small enough to roll after a few records. */
 const SMALL_SEGMENTS = { 'segment.bytes': String(MIB) }
 const TOPICS: readonly NewTopic[] = [
   { name: HISTORY, configs: { ...SMALL_SEGMENTS, 'retention.ms': '-1' } },
@@ -20,7 +21,7 @@ const TOPICS: readonly NewTopic[] = [
   { name: CLICKS, partitions: CLICK_PARTITIONS.length },
 ]
 
-/** Leaves the only node of the cluster stopped cleanly. Returns the size of the logs of each topic. */
+/** Builds the directory and leaves the cluster's only node cleanly stopped. Returns each topic's log size. */
 export async function buildDirectory(cluster: ProcessCluster, contents: Contents): Promise<Map<string, number>> {
   const node = cluster.node(1)
   await cluster.startAll()
@@ -30,7 +31,7 @@ export async function buildDirectory(cluster: ProcessCluster, contents: Contents
   return replaceLogs(node.data, contents)
 }
 
-/** A partition gets its directory with its first record. */
+/** Creates the topics and writes to each partition, because its directory is created only with its first record. */
 async function createLogs({ bootstrap }: ProcessCluster, { partitions }: Contents): Promise<void> {
   await using client = createClient({ bootstrap })
   await client.admin.createTopics(TOPICS)
@@ -62,7 +63,7 @@ function replaceLogs(data: string, contents: Contents): Map<string, number> {
   return topicBytes
 }
 
-/** Appends an entry to the metadata log, after which the leader epochs and the producer ids of the logs are allocated. */
+/** Appends a metadata entry that allocates the leader epochs and producer IDs used in the generated logs. */
 async function ageMetadata(data: string, contents: Contents): Promise<void> {
   const [state = ''] = globSync(join(data, '__cluster_metadata', '*', 'quorum-state'))
   const stores = new LevelStoreFactory({ timers: new SystemTimers(new SystemClock()), log: new MemoryLogger() })

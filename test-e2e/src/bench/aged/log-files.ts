@@ -47,13 +47,13 @@ export class LogFiles {
     this.endOffset = lastOffset(batch, 0) + 1
   }
 
-  /** Begins a segment. A node leaves a snapshot there, but needs none. */
+  /** Starts a new segment. The producer snapshot is optional: a node writes one at each roll, but does not need it. */
   roll(snapshot?: Uint8Array): void {
     this.endSegment(snapshot)
     this.segment = new SegmentIndexes(this.endOffset)
   }
 
-  /** Leaves what a clean stop does. */
+  /** Finishes the log with the files that a clean shutdown leaves. */
   close(snapshot: Uint8Array): void {
     this.endSegment(snapshot)
     writeCheckpoint(join(this.directory, 'leader-epoch-checkpoint'), this.epochs)
@@ -111,7 +111,7 @@ class SegmentIndexes {
     })
     writeFileSync(join(directory, fileName(this.baseOffset, 'index')), offsets)
     writeFileSync(join(directory, fileName(this.baseOffset, 'timeindex')), times)
-    // Retention also looks at the time of the last write.
+    // Backdate the file, because retention also checks its modification time.
     const written = new Date(Math.min(this.newest[0], Date.now()))
     if (this.position > 0) utimesSync(join(directory, fileName(this.baseOffset, 'log')), written, written)
   }
@@ -121,7 +121,7 @@ class SegmentIndexes {
   }
 }
 
-/** The last batch of a producer in epoch 0. It has one record. */
+/** A producer's last batch, which has one record and producer epoch 0. */
 export interface LastBatch {
   readonly producerId: number
   readonly sequence: number
@@ -155,11 +155,11 @@ export class Snapshot {
     this.producerAt += PRODUCER_BYTES
   }
 
-  /** Adds a transaction of one record, during which no other one was open. */
+  /** Adds an aborted single-record transaction that overlapped no other transaction. */
   addAborted(producerId: number, offset: number): void {
     const { bytes, abortedAt: at } = this
     writeInt64(bytes, at, producerId)
-    // The first offset, that of the marker, and the last stable offset afterwards.
+    // The fields are the first offset, the marker's offset and the resulting last stable offset.
     for (let field = 0; field < 3; field++) writeInt64(bytes, at + 8 + 8 * field, offset + field)
     this.abortedAt += ABORTED_BYTES
   }

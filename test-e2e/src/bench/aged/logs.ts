@@ -1,4 +1,5 @@
-// Writes the logs that `contents.ts` describes. The large ones repeat one encoded batch with another header, which is many times as fast as encoding each.
+// Writes the logs that `contents.ts` describes. Large logs reuse one encoded batch and change only its header, which is
+// much faster than encoding every batch.
 import { encodeBatch, encodeMarker, readRecords, setBaseOffset, setProducer, writeBatchHeader } from '@millrace/records'
 import {
   CLICK_BYTES,
@@ -20,7 +21,7 @@ const TRANSACTIONS_IN_SEGMENT = 500_000
 const KEYS_IN_SEGMENT = 2_000_000
 const NO_PRODUCERS = new Snapshot().finish()
 
-/** By topic. */
+/** The function that writes each topic's log. */
 export const LOG_WRITERS: Readonly<Record<string, (log: LogFiles, contents: Contents, partition: number) => void>> = {
   [HISTORY]: writeHistory,
   [PAYMENTS]: writePayments,

@@ -1,5 +1,7 @@
-// Loaded into a node before its program (`node --import probe.mjs?data=…&report=…`). At SIGUSR2 and at the exit it appends to the file `report` what the node
-// has used since the last time: a `Usage` of probed-node.ts. It is JavaScript, so that the node's memory does not include Node's TypeScript compiler.
+// Preloaded into a node with `node --import probe.mjs?data=…&report=…`. On SIGUSR2 and on exit, it appends the resource
+// usage since its last report to the file `report` (see `Usage` in probed-node.ts).
+//
+// It is plain JavaScript, so that Node's TypeScript compiler does not add to the measured memory.
 import fs from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
 
@@ -13,7 +15,10 @@ let usage = { stallMs: 0, stallWallMs: 0, readBytes: {} }
 let reportedCpuMs = 0
 let lastTick = null
 
-/** The CPU time of the main thread between two ticks does not depend on what else the machine does. The time on the clock includes calls that wait for the disk. */
+/**
+ * Measures the time between ticks in two ways. Main-thread CPU time is independent of machine load, while wall time
+ * includes blocking disk calls.
+ */
 function tick() {
   const now = { cpuMs: milliseconds(process.threadCpuUsage()), wallMs: performance.now() }
   if (lastTick === null) setInterval(tick, TICK_MS).unref()
@@ -34,14 +39,14 @@ function report() {
   reportedCpuMs = cpuMs
 }
 
-/** For each open file of the log directory, the entry of that directory which it belongs to. */
+/** Maps each open file to the top-level entry of the log directory that contains it. */
 const entries = new Map()
 
 function opened(path, fd) {
   entries.delete(fd)
   if (!String(path).startsWith(data)) return
   entries.set(fd, path.slice(data.length).split('/', 1)[0])
-  // Until now the node has loaded its code.
+  // Start measuring stalls only now. Until here, the node was just loading its code.
   if (lastTick === null) tick()
 }
 
@@ -50,7 +55,10 @@ function wasRead(fd, bytes) {
   if (entry !== undefined) usage.readBytes[entry] = (usage.readBytes[entry] ?? 0) + bytes
 }
 
-/** Calls `seen` with the first argument and the result of each successful call of a function of `fs`, in both of its forms. */
+/**
+ * Wraps the callback and sync forms of an `fs` function. `seen` receives the first argument and result of each
+ * successful call.
+ */
 function watch(name, seen) {
   const [later, now] = [fs[name], fs[`${name}Sync`]]
   fs[name] = (...args) => {

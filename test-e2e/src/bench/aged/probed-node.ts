@@ -1,22 +1,22 @@
-// A node with probe.mjs in it.
+// A node that is instrumented with probe.mjs.
 import { existsSync, readFileSync, rmSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { MILLRACE } from '../../harness/cluster/node-program.ts'
 import type { NodeProcess } from '../../harness/cluster/process-cluster.ts'
 
-/** What a node has used during a step. */
+/** A node's resource usage during a step. */
 export interface Usage {
   /** The CPU time of all threads. */
   readonly cpuMs: number
-  /** The most CPU time that the main thread used between two runs of a timer of 5 ms. */
+  /** The most CPU time that the main thread used between two ticks of a 5 ms timer. */
   readonly stallMs: number
-  /** The longest time between two runs, which is meaningful only on a quiet machine. */
+  /** The longest wall time between two timer ticks. Meaningful only on an otherwise idle machine. */
   readonly stallWallMs: number
-  /** By the name of a file or directory in the log directory. */
+  /** The bytes read, by top-level entry of the log directory. */
   readonly readBytes: Readonly<Record<string, number>>
-  /** At the end of the step. */
+  /** The resident memory at the end of the step. */
   readonly residentBytes: number
-  /** Since the start of the process. */
+  /** The peak memory since the process started. */
   readonly peakBytes: number
 }
 
@@ -25,7 +25,7 @@ export class ProbedNode {
   private readonly reportFile: string
   private seenErrors: number
 
-  /** `main` is the entry file of a command line. */
+  /** `main` is the entry file of the CLI that runs the node. */
   constructor(node: NodeProcess, main: string) {
     this.process = node
     this.reportFile = `${node.logFile}.usage`
@@ -38,7 +38,7 @@ export class ProbedNode {
     }
   }
 
-  /** What was used since the last call; null if the node was killed before it could report. */
+  /** Returns the usage since the last call, or null if the node was killed before it could report. */
   async usage(): Promise<Usage | null> {
     if (this.process.running) process.kill(this.process.pid, 'SIGUSR2')
     while (this.process.running && !this.report.endsWith('\n')) await sleep(5)

@@ -1,4 +1,4 @@
-// The steps that change no log.
+// The read-only steps of the benchmark.
 import { DescribeLogDirsApi, DescribeProducersApi, OffsetForLeaderEpochApi } from '@millrace/protocol'
 import { CLICKS, type Contents, FIRST_OFFSET, HISTORY, PAYMENTS, PROFILES, UPDATE_EVERY } from './contents.ts'
 import { EARLIEST, expectSame, LATEST, LONG_TIMEOUT, type Fixture, type Step, expectSuccess } from './scene.ts'
@@ -10,12 +10,12 @@ const GROUP = 'audit'
 
 export const textOf = (bytes: Uint8Array | null): string => Buffer.from(bytes ?? []).toString()
 
-/** Offsets of `history`: the first, some within batches, and the last. */
+/** Returns sample offsets in `history`: the first, the last, and two in the middle of a batch. */
 function samples(contents: Contents): number[] {
   return [FIRST_OFFSET, contents.segmentAt(0.3) + 3, contents.segmentAt(0.9) + 7, contents.historyEnd - 1]
 }
 
-/** Checks that `profiles` has the keys that were written at these offsets, and returns how many of them have a newer value. */
+/** Fetches `profiles` at `from` and checks the keys. Returns how many of the records have been superseded. */
 export async function outdatedProfiles(fixture: Fixture, from: number): Promise<number> {
   const { records } = await fixture.fetch(PROFILES, from)
   const keys = records.map(({ key }) => Buffer.from(key ?? []).readUint32BE())
@@ -108,7 +108,7 @@ async function describeProducers(fixture: Fixture): Promise<void> {
   const { activeProducers, errorMessage } = expectSuccess('DescribeProducers', topics[0]?.partitions[0])
   const old = activeProducers.filter((one) => one.producerId < transactions && one.currentTxnStartOffset === -1)
   const distinct = new Set(old.map(({ producerId }) => producerId)).size
-  // The message says that the list was shortened. It may have the one producer of the steps.
+  // An error message means that the list was truncated. The list may also include the benchmark's own producer.
   const expected = errorMessage === null ? transactions : Math.max(1, activeProducers.length - 1, old.length)
   expectSame('the number of old producers', distinct, expected)
 }
@@ -119,7 +119,7 @@ async function describeLogDirs(fixture: Fixture): Promise<void> {
   for (const [topic, bytes] of fixture.written.topicBytes) {
     const partitions = topics.find(({ name }) => name === topic)?.partitions ?? []
     const size = partitions.reduce((sum, { partitionSize }) => sum + partitionSize, 0)
-    // The steps write to the other topics.
+    // Only `profiles` must have its exact size, because the steps append to the other topics.
     expectSame(`the size of ${topic}`, topic === PROFILES ? size : Math.min(size, bytes), bytes)
   }
 }
@@ -133,7 +133,7 @@ async function consumeInGroup({ client, contents, written }: Fixture): Promise<v
     return expectSame('the first record of the group', record.offset, offset)
 }
 
-/** The node looks up the age of the group's next record for its metrics. */
+/** Waits for the group's time lag metric, for which the node must look up the age of the group's next record. */
 function scrapeMetrics(fixture: Fixture): Promise<void> {
   const lag = new RegExp(`^kafka_consumergroup_group_lag_seconds\\{.*"${GROUP}".*\\} [1-9]`, 'm')
   return fixture.until(async () =>

@@ -13,18 +13,18 @@ export function bytesRead({ readBytes }: Usage): number {
   return Object.values(readBytes).reduce((sum, bytes) => sum + bytes, 0)
 }
 
-/** The most that was read of one of the partitions that were being written at the kill, and whose timestamps rise. */
+/** Returns the most bytes read from any one `clicks` partition, excluding the one with a future timestamp. */
 export function bytesReadOfWritten({ readBytes }: Usage): number {
   const rising = CLICK_PARTITIONS.filter((partition) => partition !== FUTURE_PARTITION)
   return Math.max(...rising.map((partition) => readBytes[`${CLICKS}-${partition}`] ?? 0))
 }
 
-/** The same for the partition with a record dated in the future. */
+/** Returns the bytes read from the `clicks` partition that has a future timestamp. */
 function bytesReadOfFuture({ readBytes }: Usage): number {
   return readBytes[`${CLICKS}-${FUTURE_PARTITION}`] ?? 0
 }
 
-/** One line of progress. */
+/** Formats a step's measurement as a progress line. */
 export function describeStep({ phase, step, wallMs, usage, failure }: Measurement): string {
   const used =
     usage === null
@@ -51,7 +51,7 @@ function startRows(phase: Phase): Row[] {
   ]
 }
 
-/** Of the steps that did not fail. */
+/** Builds a table cell from the largest value of `field` among the successful steps. */
 function ofLargest(field: 'stallMs' | 'peakBytes', cell: (value: number, step: string) => string): Row[1] {
   const valueOf = ({ usage }: Measurement): number => usage?.[field] ?? 0
   return ({ steps }) => {
@@ -72,7 +72,7 @@ const SUMMARY: readonly Row[] = [
   ['failed steps', ({ steps }) => `${steps.filter(({ failure }) => failure !== null).length} of ${steps.length}`],
 ]
 
-/** The worst among the node's starts that include the step. */
+/** Formats a step's worst result across the phases that include it. */
 function stepCell(name: string, { steps }: AgedRun): string {
   const same = steps.filter(({ step }) => step === name)
   if (same.length === 0) return 'not run'
@@ -82,7 +82,7 @@ function stepCell(name: string, { steps }: AgedRun): string {
   return `${count(max('stallMs'))} ms of ${seconds(max('cpuMs'))}`
 }
 
-/** A column for each run, by its title. */
+/** Formats the results with one column per run. `runs` is keyed by column title. */
 export function tables(runs: ReadonlyMap<string, AgedRun>): string {
   const all = [...runs.values()]
   const table = (corner: string, rows: readonly Row[]): string =>

@@ -14,9 +14,9 @@ const LINES = [
   'offsets.topic.replication.factor=1',
   'transaction.state.log.replication.factor=1',
   'transaction.state.log.min.isr=1',
-  // A node that stalls must not treat that as a process pause and reject requests, because they are not retried.
+  // Use a long session timeout. Otherwise a stalled node would reject requests, which this benchmark does not retry.
   'broker.session.timeout.ms=600000',
-  // No step should wait for an interval.
+  // Use short intervals, so that steps do not wait for periodic tasks.
   'group.initial.rebalance.delay.ms=0',
   'group.lag.interval.ms=1000',
   'log.retention.check.interval.ms=1000',
@@ -42,7 +42,7 @@ async function start(fixture: Fixture): Promise<void> {
   }
 }
 
-/** Continues in the background until the node is killed. */
+/** Starts writes that continue in the background until the node is killed. */
 async function writeUntilKill(fixture: Fixture): Promise<void> {
   const { written, contents } = fixture
   const enough = written.clicks + contents.sizes.appendedBytes / CLICK_BYTES
@@ -61,7 +61,7 @@ async function stop({ node }: Fixture): Promise<void> {
 const STOP: Step = { name: 'stop', run: stop }
 const USE = [...READING_STEPS, ...WRITING_STEPS]
 
-/** The steps of each process of the node. One that is left running is killed. */
+/** The steps of each phase. Every phase starts a new node process, and kills it if it is still running at the end. */
 const PHASES = {
   'after a clean stop': [START, ...USE, { name: 'writes until the kill', run: writeUntilKill }],
   'after a kill': [START, ...USE, STOP],
@@ -74,7 +74,7 @@ export interface Measurement {
   readonly phase: Phase
   readonly step: string
   readonly wallMs: number
-  /** Null if the node could not report it. */
+  /** The resource usage, or null if the node could not report it. */
   readonly usage: Usage | null
   /** A wrong response, a crash or a hang; null if all went well. */
   readonly failure: string | null
@@ -84,7 +84,7 @@ export interface AgedRun {
   readonly sizes: Sizes
   /** The size of all segments. */
   readonly logBytes: number
-  /** Lacks the steps that would have followed a failed start. */
+  /** The measured steps. Steps after a failed start are missing. */
   readonly steps: readonly Measurement[]
 }
 
@@ -96,7 +96,7 @@ export interface AgedOptions {
   readonly stepTimeoutMs: number
   /** The names of steps that are left out. */
   readonly skipped?: readonly string[]
-  /** Gets the cluster before anything is written, to clean up after a signal. */
+  /** Called with the cluster before anything is written, so that the caller can clean up on a signal. */
   readonly prepared?: (cluster: ProcessCluster) => void
   readonly measured?: (step: Measurement) => void
 }
@@ -137,7 +137,7 @@ class Run {
     const { process: node } = this.node
     for (const step of PHASES[phase]) {
       if (this.options.skipped?.includes(step.name) === true) continue
-      // After a crash or a hang the other steps get a new process.
+      // After a crash or hang, restart the node for the remaining steps.
       if (step !== START && !node.running) await this.measure(START)
       if (step !== START && !node.running) return
       const measured = { phase, step: step.name, ...(await this.measure(step)) }
@@ -170,13 +170,13 @@ class Run {
     const ran = step.run(fixture).then(
       () => null,
       async (error: unknown) => {
-        // A node that crashes closes its connections some time before it exits.
+        // Wait, because a crashing node closes its connections some time before it exits.
         await sleep(1000)
         return error instanceof Error ? (error.message.split('\n')[0] ?? '') : String(error)
       },
     )
     if (step === STOP) return ran
-    // A client would keep retrying.
+    // End the step if the node exits, because a client would keep retrying.
     const ended = fixture.until(() => false).catch(() => `the node exited with ${node.exitCode ?? 'a signal'}`)
     return Promise.race([ran, ended.then((text) => text ?? null)])
   }

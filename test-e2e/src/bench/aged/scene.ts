@@ -1,4 +1,4 @@
-// What the steps work with: the node, what its logs hold, and requests without the retries of a client.
+// The fixture for the benchmark's steps: the node, the expected log contents, and raw requests that are not retried.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { errorName, LONG_MAX, ZERO_UUID } from '@millrace/base'
 import { type Client, createClient } from '@millrace/client'
@@ -10,12 +10,12 @@ import { type Contents, MIB } from './contents.ts'
 
 export const LATEST = -1
 export const EARLIEST = -2
-/** Longer than any step may take. A step that times out is aborted by killing its node. */
+/** A timeout that never fires. A step that takes too long is aborted by killing its node instead. */
 export const LONG_TIMEOUT = { timeoutMs: 3_600_000 } as const
 
 export interface Step {
   readonly name: string
-  /** Throws if a response is wrong. */
+  /** Runs the step, and throws if a response is wrong. */
   run(fixture: Fixture): Promise<void>
 }
 
@@ -42,12 +42,11 @@ export interface Found {
 }
 
 export interface Fetched {
-  /** From the requested offset on, without markers. */
+  /** The records from the requested offset on, without transaction markers. */
   readonly records: readonly (BatchRecord & { readonly producerId: number })[]
   readonly aborted: readonly { readonly producerId: number; readonly firstOffset: number }[]
 }
 
-/** The scene of one step. */
 export class Fixture implements AsyncDisposable {
   readonly node: NodeProcess
   readonly written: Written
@@ -67,7 +66,7 @@ export class Fixture implements AsyncDisposable {
     await this.client.close({ timeoutMs: 0 })
   }
 
-  /** Waits for as long as the step lasts. */
+  /** Polls until the condition holds. Throws if the step ends or the node exits first. */
   async until(isReached: () => Promise<boolean> | boolean): Promise<void> {
     while (!(await isReached())) {
       if (this.hasEnded || !this.node.running) throw new Error('the node has exited')
@@ -90,7 +89,7 @@ export class Fixture implements AsyncDisposable {
     return { offset: found.offset, timestamp: found.timestamp, leaderEpoch: found.leaderEpoch }
   }
 
-  /** Fetches as much as a consumer does by default. */
+  /** Sends one Fetch with a consumer's default size limits. */
   async fetch(topic: string, fetchOffset: number, { partition = 0, isolation }: Reading = {}): Promise<Fetched> {
     const ofFollowers = { lastFetchedEpoch: -1, logStartOffset: -1, replicaDirectoryId: ZERO_UUID }
     const wanted = { partition, fetchOffset, currentLeaderEpoch: -1, partitionMaxBytes: MIB, highWatermark: LONG_MAX }

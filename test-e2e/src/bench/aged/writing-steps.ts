@@ -8,10 +8,10 @@ import { fileName } from './log-files.ts'
 import { outdatedProfiles, textOf } from './reading-steps.ts'
 import { EARLIEST, expectSame, LATEST, LONG_TIMEOUT, type Fixture, type Step } from './scene.ts'
 
-/** Two of these do not fit into a segment of `history` or `payments`. */
+/** A value so large that a segment of `history` or `payments` holds only one. */
 const LARGE_VALUE = new Uint8Array(0.6 * MIB)
 
-/** Appends two batches, of which the second begins a segment, and reads it. Returns its position. */
+/** Appends two batches to force a segment roll. Reads the second back, and returns its offset and timestamp. */
 async function roll(fixture: Fixture, topic: string): Promise<{ offset: number; timestamp: number }> {
   const { offset: end } = await fixture.listOffset(topic, LATEST)
   const newest = { offset: end + 1, timestamp: Date.now() }
@@ -29,7 +29,7 @@ async function rollHistory(fixture: Fixture): Promise<void> {
   fixture.written.newest = await roll(fixture, HISTORY)
 }
 
-/** Sends the batch with this sequence number to all partitions of `clicks`. It may be there already. */
+/** Sends the batch with this sequence number to all partitions of `clicks`. It may be a duplicate. */
 export async function click(fixture: Fixture, baseSequence: number): Promise<void> {
   const producer = { producerId: fixture.contents.clickProducer, producerEpoch: 0, baseSequence }
   const batch = encodeBatch([{ timestamp: Date.now(), key: null, value: new Uint8Array(CLICK_BYTES) }], producer)
@@ -75,7 +75,7 @@ export const WRITING_STEPS: readonly Step[] = [
   { name: 'transactions', run: transact },
 ]
 
-/** Waits until no name in the directory is one of those that the node is removing. */
+/** Waits until no entry of the directory matches `isRemoved`. */
 function untilRemoved(fixture: Fixture, directory: string, isRemoved: (name: string) => boolean): Promise<void> {
   return fixture.until(async () => {
     for await (const { name } of await opendir(directory, { bufferSize: 4096 })) if (isRemoved(name)) return false
@@ -83,7 +83,7 @@ function untilRemoved(fixture: Fixture, directory: string, isRemoved: (name: str
   })
 }
 
-/** Waits until `history` begins at the segment with this offset, on disk too. */
+/** Waits until `history` starts at this offset and the earlier segments are gone from disk. */
 async function untilHistoryStarts(fixture: Fixture, start: number): Promise<void> {
   await fixture.until(async () => (await fixture.listOffset(HISTORY, EARLIEST)).offset >= start)
   await untilRemoved(fixture, join(fixture.node.data, `${HISTORY}-0`), (name) => Number.parseInt(name, 10) < start)

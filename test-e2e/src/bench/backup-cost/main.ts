@@ -41,7 +41,10 @@ let running: TieredCluster | undefined
 const NEVER_MS = 86_400_000
 const TOPIC_PARTITIONS = 1000
 const VALUE = new Uint8Array(1000)
-/** The default intervals. Points expire at once, so that their removal counts in a short run. */
+/**
+ * Keeps the default intervals, but expires restore points immediately, so that a short run includes the cost of
+ * removing them.
+ */
 const SETTINGS = [
   'remote.log.manager.task.interval.ms=30000',
   'log.retention.check.interval.ms=300000',
@@ -61,7 +64,7 @@ async function load(client: Client, durationMs: number, into: Samples): Promise<
   const record = (count: number) => ({ topic: 'written', partition: count % written, value: VALUE })
   await transactional.transaction((tx) => tx.send(record(0)))
   const startMs = performance.now()
-  // Writes keep their schedule, so that a pause counts for all that it delays.
+  // Send on a fixed schedule, so that a pause shows in the latency of every write that it delays.
   const write = async (): Promise<void> => {
     const sends: Promise<unknown>[] = []
     for (let dueMs = startMs; dueMs < startMs + durationMs; dueMs += 1000 / rate) {
@@ -110,7 +113,7 @@ async function measureLoad(site: TieredCluster): Promise<object> {
     if (phase === 'with') await admin.backUpCluster()
     const changes = { 'backup.interval.ms': String(phase === 'with' ? intervalMs : NEVER_MS) }
     await admin.configs.alter([{ type: 'broker', changes }])
-    // Otherwise the last point would fall on the end of the phase.
+    // Shift the phase, so that the last restore point does not coincide with its end.
     if (phase === 'with') await load(site.client, intervalMs / 6, new Samples())
     const [before, startMs] = [await site.metric('requests_total'), performance.now()]
     await load(site.client, phase === 'with' ? phaseMs : phaseMs / 4, samples[phase])

@@ -3,16 +3,16 @@ import { type Client, createClient } from '@millrace/client'
 import type { TieredCluster } from '../../harness/cluster/tiered-cluster.ts'
 import { digestWith, fill, type Filled, PARTITIONS } from '../tiered/fill.ts'
 
-/** A restore first waits for the lost cluster's lease, which would dominate a small run with its default. */
+/** A restore waits for the lost cluster's lease to expire, so the default lease would dominate a small run. */
 export const SHORT_LEASE = 'remote.log.owner.lease.ms=10000'
 const TOPIC = 'restored'
 
 export interface RestoreTime {
   readonly bytes: number
   readonly backupSeconds: number
-  /** From the request until clients are admitted, with three replicas on disk. */
+  /** The time from the restore request until clients are admitted, with three replicas on disk. */
   readonly restoreSeconds: number
-  /** The part of that until the lease of the lost cluster has expired. */
+  /** The part of `restoreSeconds` spent waiting for the lost cluster's lease to expire. */
   readonly takeoverSeconds: number
 }
 

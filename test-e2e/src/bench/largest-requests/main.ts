@@ -1,4 +1,4 @@
-// Sends every API the largest requests that the protocol allows, and prints what another client notices.
+// Sends every API the largest requests that the protocol allows, and reports the effect on another client.
 // Takes some minutes. Needs Linux.
 import { APIS } from '@millrace/protocol'
 import { program } from '../../harness/program.ts'

@@ -19,7 +19,7 @@ import { OtherClient } from './other-client.ts'
 import { type Content, type Known, type LargestRequest, largestRequests } from './requests.ts'
 
 const HEAP_MB = 512
-/** The largest request without records. */
+/** The size limit for requests that carry no records. */
 const REQUEST_BYTES = 8 * 1024 * 1024
 const RESPONSE_MS = 60_000
 const PARTITIONS = 500
@@ -34,9 +34,9 @@ const LINES = [
   'offsets.topic.num.partitions=4',
   'transaction.state.log.num.partitions=4',
 ]
-/** These would make the node connect to the addresses in the request, or leave its own cluster. */
+/** APIs that are skipped, because they would make the node connect to arbitrary addresses or leave its cluster. */
 const NOT_TRIED: ReadonlySet<string> = new Set(['AddRaftVoter', 'RemoveRaftVoter', 'UnregisterBroker'])
-/** What the other client uses. */
+/** The topic of the client that measures the node's responsiveness. */
 const TOPIC = 'other'
 
 export interface Measurement {
@@ -44,7 +44,7 @@ export interface Measurement {
   readonly list: string
   readonly content: Content
   readonly requestBytes: number
-  /** The errors in the response, or that the connection was closed. */
+  /** The errors in the response, or a note that the connection was closed. */
   readonly answer: string
   /** The CPU time of the node until the response. */
   readonly cpuMs: number
@@ -55,7 +55,7 @@ export interface Measurement {
 
 export interface LargestRequests {
   readonly measured: readonly Measurement[]
-  /** Requests without a response, responses that clients do not understand, failed requests of the other client, and errors in the log. */
+  /** The problems found: missing or undecodable responses, failed requests of the other client, and logged errors. */
   readonly failures: readonly string[]
   readonly peakBytes: number
 }
@@ -101,7 +101,10 @@ export async function measureLargestRequests(
 
 const view = (cluster: ProcessCluster): ClusterView => new ClusterView(cluster)
 
-/** Creates what requests can name: a topic with many partitions, and a group with an offset and much metadata for each. Some names are denied. */
+/**
+ * Creates resources for the requests to name: a topic with many partitions, and a group with a committed offset and
+ * large metadata for each. Also denies access to some names.
+ */
 async function prepare(cluster: ProcessCluster): Promise<Known> {
   const known = { topic: 'known', group: 'known', partitions: PARTITIONS }
   await view(cluster).createTopic(TOPIC, [[1]])
@@ -179,7 +182,7 @@ async function measure(
   }
 }
 
-/** The different errors in a response, wherever they are. */
+/** Returns the distinct errors at any depth of a response. */
 function findErrors(
   api: Api,
   version: number,

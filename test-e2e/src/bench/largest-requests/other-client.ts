@@ -1,4 +1,4 @@
-// A client in a thread of its own, whose requests show how long a node does nothing else.
+// A client on a separate thread. Its request latencies show how long the node is blocked.
 import { fileURLToPath } from 'node:url'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads'
@@ -6,7 +6,10 @@ import { ErrorCode } from '@millrace/base'
 import { Wire } from '../../harness/cluster/clients/wire.ts'
 
 const PAUSE_MS = 5
-/** A node that stalled for seconds, on a busy machine, checks whether it is still the leader. Clients retry on these errors. */
+/**
+ * Errors that the client retries. A node returns them while it confirms its leadership after a stall of several
+ * seconds.
+ */
 const REPEATED: readonly unknown[] = [
   ErrorCode.NONE,
   ErrorCode.LEADER_NOT_AVAILABLE,
@@ -14,7 +17,7 @@ const REPEATED: readonly unknown[] = [
   ErrorCode.REQUEST_TIMED_OUT,
 ]
 
-/** What the client noticed since it was asked last. */
+/** The client's statistics since the last report. */
 export interface ClientStats {
   /** The longest time of a request, in milliseconds. */
   readonly slowestMs: number
@@ -27,7 +30,7 @@ interface Target {
   readonly topic: string
 }
 
-/** Writes, reads and asks for metadata, each on its own connection. */
+/** Sends Produce, Fetch and Metadata requests, each on its own connection. */
 export class OtherClient {
   private readonly worker: Worker
 
@@ -35,7 +38,7 @@ export class OtherClient {
     this.worker = new Worker(fileURLToPath(import.meta.url), { workerData: target })
   }
 
-  /** Resolves when a request was answered that began after this call. */
+  /** Returns the statistics once a request that began after this call has completed. */
   takeStats(): Promise<ClientStats> {
     return new Promise((resolve, reject) => {
       this.worker.once('error', reject)
@@ -71,7 +74,7 @@ async function work({ port, topic }: Target): Promise<void> {
   parentPort?.on('message', () => {
     const from = requests
     const report = (): void => {
-      // One of each kind, and those that were under way.
+      // Wait for the three in-flight requests, plus one new request of each kind.
       if (requests < from + 6) return void setTimeout(report, 1)
       // oxlint-disable-next-line unicorn/require-post-message-target-origin -- a thread, not a window.
       parentPort?.postMessage({ slowestMs, requests, failures } satisfies ClientStats)

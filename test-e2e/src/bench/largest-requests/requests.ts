@@ -5,11 +5,14 @@ import { type Api, encodeRequest } from '@millrace/protocol'
 type FieldMap = Api['request']['fields']
 type Type = Exclude<FieldMap[string], { readonly kind: 'field' }>
 
-/** What fills the list: one name that exists, different names that nothing has, or such names as long as the protocol allows. Half of them are denied. */
+/**
+ * The ways to fill a list: one existing name repeated, distinct unknown names, or unknown names of maximum length.
+ * Access to half of the names is denied.
+ */
 export const CONTENTS = ['repeated', 'distinct', 'long'] as const
 export type Content = (typeof CONTENTS)[number]
 
-/** Names of what exists on the node, so that a request finds something. */
+/** The names of existing resources, so that requests find something. */
 export interface Known {
   readonly topic: string
   readonly topicId: string
@@ -36,7 +39,7 @@ interface Sizes {
 /** The maximum string length in the protocol. */
 const LONGEST = 32_767
 
-/** The requests of one API: each list filled on its own, with each content. */
+/** Builds one request for each combination of a list in the API and a kind of content. */
 export function largestRequests(api: Api, version: number, known: Known, sizes: Sizes): LargestRequest[] {
   const lists = listPaths(api.request.fields, version)
   return lists.flatMap((list) =>
@@ -45,9 +48,9 @@ export function largestRequests(api: Api, version: number, known: Known, sizes: 
         new Filler({ known, version, list, content, count }).struct(api.request.fields, '')
       const bytesWith = (count: number): number =>
         Buffer.concat(encodeRequest(api, version, 1, null, valueWith(count))).length
-      // What a list costs is found with a hundred elements, because the request must fit into a frame.
+      // Estimate the bytes per element from a hundred elements, to keep the request within the frame size.
       const perElement = (bytesWith(101) - bytesWith(1)) / 100
-      // Each element has one element of each list in it.
+      // Each element also contains one element of every nested list.
       const inner = lists.filter((one) => one.startsWith(`${list}.`)).length
       const count = Math.min(
         Math.floor((sizes.elements - lists.length) / (1 + inner)),
@@ -111,7 +114,7 @@ class Filler {
       case 'uuid':
         return this.uuid()
       case 'bool':
-        // Nothing is changed by requests that can be tried.
+        // Set `validateOnly` where it exists, so that the request changes nothing.
         return name === 'validateOnly' || name.startsWith('include')
       case 'bytes':
       case 'records':

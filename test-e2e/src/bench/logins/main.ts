@@ -25,18 +25,17 @@ const PARTS = 6
 
 export interface FailedLoginsOptions {
   readonly seconds: number
-  /** Attempts in a second. */
+  /** Attempts per second. */
   readonly rate: number
   readonly tls: boolean
 }
 
-/** The outcomes of the attempts. */
 interface Outcomes {
   /** How long the attempts took. */
   readonly seconds: number
   /** Authentication attempts that the node rejected. */
   readonly refused: number
-  /** Connections that it closed without a response. */
+  /** Connections that the node closed without a response. */
   readonly closed: number
 }
 
@@ -44,11 +43,14 @@ export interface FailedLogins extends Outcomes {
   /** The median time of an acknowledged write, in milliseconds. */
   readonly before: number
   readonly during: number
-  /** The same during the attempts, but on a node that gets none: the failing client itself takes CPU time from all programs of this machine. */
+  /**
+   * A control measurement: the median write time while the attempts go to another node. It shows the effect of the
+   * failing client's own CPU use.
+   */
   readonly elsewhere: number
   /** The share of a processor that the node used during the attempts. */
   readonly cpu: number
-  /** Resident memory in MB: before the attempts, and six times until their end. */
+  /** Resident memory in MB: one sample before the attempts, and six during them. */
   readonly memory: readonly number[]
   /** The lines about failed authentication in the node's log. */
   readonly lines: number
@@ -115,7 +117,7 @@ class HonestClient {
     return new HonestClient(wire)
   }
 
-  /** The times of the writes, in milliseconds. */
+  /** Writes for `durationMs`, and returns each write's latency in milliseconds. */
   async writeFor(durationMs: number): Promise<readonly number[]> {
     const times: number[] = []
     const end = performance.now() + durationMs
@@ -162,11 +164,14 @@ const MESSAGE = Buffer.concat([
   ...encodeRequest(SaslAuthenticateApi, 2, 2, 'failing', { authBytes: Buffer.from('\0alice\0wrong') }),
 ])
 
-/** Connects to the test's own node on this machine, at a steady rate. A busy machine may take up to twenty times as long for the same number of attempts. */
+/**
+ * Makes login attempts against the test's local node at a steady rate. On a busy machine, it allows up to twenty times
+ * the planned duration.
+ */
 async function attempt({ port, seconds, rate, authority }: Attempts): Promise<Outcomes> {
   let [refused, closed] = [0, 0]
   const open = new Set<Socket>()
-  // Shared, and with one curve, because this process could not try often enough otherwise.
+  // Share one TLS context with a single curve. Otherwise this process could not reach the target rate.
   const secureContext = createSecureContext({ ecdhCurve: 'X25519' })
   const begin = (): void => {
     const socket: Socket =
@@ -186,7 +191,7 @@ async function attempt({ port, seconds, rate, authority }: Attempts): Promise<Ou
   }
   const startedMs = performance.now()
   process.stdout.write('begun\n')
-  // Late attempts are made up for at the end, so that a busy machine has no wave of them.
+  // Make up for missed attempts at the end of the run, to avoid bursts on a busy machine.
   let due = 0
   let last = startedMs
   let left = seconds * rate

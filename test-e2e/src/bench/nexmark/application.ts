@@ -3,7 +3,7 @@ import { waitFor } from '../../harness/cluster/cluster-view.ts'
 import type { System } from './systems.ts'
 
 const TIMEOUT_MS = 180_000
-/** How much of its output is included in errors. */
+/** How much of the application's output is included in errors. */
 const SHOWN = 2000
 
 const running = new Set<Application>()
@@ -13,7 +13,7 @@ export async function killApplications(): Promise<void> {
   await Promise.all(Array.from(running, (application) => application.kill()))
 }
 
-/** The process that runs the queries of one system, one at a time, so that its compiled code stays. */
+/** The process that runs one system's queries. It is reused for all queries, to keep its JIT-compiled code. */
 export class Application extends KillableProcess {
   readonly system: System['name']
   private output = ''
@@ -26,7 +26,7 @@ export class Application extends KillableProcess {
     running.add(this)
   }
 
-  /** Resolves when it reads events. */
+  /** Starts a query, and resolves once it is reading events. */
   async start(name: string, query: string): Promise<void> {
     this.output = ''
     this.child?.stdin?.write(`${name} ${query}\n`)

@@ -1,4 +1,5 @@
-// The speed of NEXMark's queries on a cluster, beside Kafka Streams on the same cluster. All results are compared with those of plain code.
+// Measures the NEXMark queries with Millrace's streams and with Kafka Streams on the same cluster. All results are
+// checked against a plain reference implementation.
 // Takes some minutes. Needs Java and KAFKA_LIBS for the comparison.
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -32,7 +33,10 @@ const BATCH = 10_000
 const MINUTE_MS = 60_000
 const DAY_MS = 24 * 60 * MINUTE_MS
 
-/** After these, no window of earlier events is open any more. They are in results of all steps, so that those close, too. */
+/**
+ * Returns events that close all earlier windows. They pass through every step of a query, so downstream windows close
+ * too.
+ */
 function closingEvents(time: number): NexmarkEvent[] {
   const { person, auction, bidder } = CLOSING
   return [
@@ -48,7 +52,7 @@ async function write(client: Client, events: readonly NexmarkEvent[]): Promise<v
     await producer.sendAll(events.slice(from, from + BATCH).map((value) => ({ topic: 'events', value })))
 }
 
-/** What a file of --results has: rounds that can be compared, because they were measured under the same conditions. */
+/** The contents of a --results file: rounds that were measured under the same conditions and so are comparable. */
 interface Results {
   readonly events: string
   readonly nodes: string
@@ -67,7 +71,7 @@ function save(measured: readonly Measurement[]): void {
   if (results !== undefined) writeFileSync(results, JSON.stringify({ events, nodes, measured } satisfies Results))
 }
 
-/** The values of the flags that must be numbers. */
+/** Parses the numeric flags. */
 function numbers(): readonly [events: number, rounds: number, nodes: number, warmUpSeconds: number] {
   const number = (flag: 'events' | 'rounds' | 'nodes' | 'warm-up'): number => {
     if (/^[1-9]\d*$/.test(values[flag])) return Number(values[flag])
@@ -82,7 +86,7 @@ async function run(): Promise<Comparison[]> {
   const unknown = queries.find((query) => QUERIES[query] === undefined)
   if (unknown !== undefined) throw new Error(`--queries ${unknown}: use some of ${Object.keys(QUERIES).join()}`)
   const measured: Measurement[] = [...earlierRounds()]
-  // Closing events advance event time, and brokers reject timestamps in the future.
+  // Start in the past, because the closing events advance event time and brokers reject future timestamps.
   const start = Math.floor(Date.now() / DAY_MS - 1) * DAY_MS
   const events = nexmarkEvents({ count, start, stepMs: STEP_MS })
   const copies = Math.min(3, nodes)
@@ -98,7 +102,7 @@ async function run(): Promise<Comparison[]> {
   try {
     const libs = process.env['KAFKA_LIBS'] ?? ''
     const systems: System[] = [MILLRACE_STREAMS, ...(libs === '' ? [] : [kafkaStreams(libs, cluster.directory)])]
-    // One partition, so that both systems read the events in one order, and Kafka Streams treats none as late.
+    // Use one partition, so that both systems see the same event order and Kafka Streams treats no event as late.
     await client.admin.createTopic({ name: 'events', partitions: 1 })
     await write(client, events)
     let closingTime = events.at(-1)?.time ?? 0

@@ -8,29 +8,29 @@ import { compilerCpuMs, cpuMs, peakBytes } from '../../harness/cluster/proc.ts'
 import type { Application } from './application.ts'
 import type { System } from './systems.ts'
 
-/** The first events of a pass are not measured, because its tasks are still starting. */
+/** The fraction of events at the start of a pass that is not measured, because tasks are still starting. */
 const STARTUP = 0.2
-/** The JVM's compilers are at rest when they use no more than this share of its CPU time. */
+/** The JVM counts as warmed up when its JIT compilers use at most this fraction of its CPU time. */
 export const AT_REST = 0.05
-/** Processing-time windows close after this time. */
+/** How long to wait for the results, which includes waiting for processing-time windows to close. */
 const RESULTS_TIMEOUT_MS = 60_000
-/** Results are compared once none has arrived for this time. */
+/** Results are compared once no new result has arrived for this long. */
 const SETTLED_MS = 300
-/** Markers of transactions that a group may have left at the end of a topic. */
+/** The number of trailing transaction markers that a caught-up group may leave unread. */
 const MARKERS = 3
 
-/** The ids of events that come after all others. They close the windows, and what is made of them is no result. */
+/** The IDs of the final events that close all windows. Results derived from them are ignored. */
 export const CLOSING = { person: -1, auction: -2, bidder: -3 }
 
 export interface MeasureDeps {
-  /** No further pass begins after this time, even if the compilers are still busy. */
+  /** The warm-up time limit. No new pass starts after it, even if the JIT compilers are still busy. */
   readonly warmUpMs: number
   readonly say: (line: string) => void
   readonly client: Client
   readonly events: readonly NexmarkEvent[]
-  /** Writes events that are later than all others. */
+  /** Closes the windows by writing events with later timestamps. */
   readonly closeWindows: () => Promise<void>
-  /** What plain code has found before, by query. */
+  /** The cached results of the reference implementation, by query. */
   readonly answers: Map<string, string>
 }
 
@@ -38,17 +38,17 @@ export interface Measurement {
   readonly query: string
   readonly system: System['name']
   readonly eventsPerSecond: number
-  /** Events for each second of CPU time of the application, without that of the JVM's compilers. */
+  /** Events per second of application CPU time, excluding the JVM's JIT compilers. */
   readonly eventsPerCore: number
   /** The share of all CPU time that the JVM's compilers have used. */
   readonly compilerShare: number
-  /** Of the process so far, including earlier queries. */
+  /** The peak memory of the process so far, including earlier queries. */
   readonly peakMegabytes: number
-  /** Whether the results equal those of plain code. */
+  /** Whether the results match the reference implementation. */
   readonly isRight: boolean
 }
 
-/** Repeats a query in the same process, and measures the first repetition in which the compilers are at rest. */
+/** Repeats a query in the same process, and measures the first pass in which the JIT compilers are idle. */
 export async function measure(deps: MeasureDeps, application: Application, query: string): Promise<Measurement> {
   const { client, warmUpMs, say } = deps
   const { system } = application
@@ -104,7 +104,7 @@ interface Sample {
   readonly compilerMs: number
 }
 
-/** Null while the application has records in the topics between its parts. */
+/** Returns true once the application has consumed its internal topics, and null until then. */
 async function hasReadInternal(client: Client, application: string): Promise<true | null> {
   const topics = (await client.admin.listTopics()).map(({ name }) => name)
   const own = topics.filter((name) => name.startsWith(`${application}-`) && /-(repartition|topic)$/.test(name))
@@ -128,7 +128,7 @@ async function isRight(deps: MeasureDeps, query: string): Promise<boolean> {
     const count = results.length
     await sleep(SETTLED_MS)
     if (count === results.length && resultsOf(query, results).join('\n') === answers) return true
-    // Kafka Streams looks once a second which windows are over, and only when an event arrives.
+    // Keep sending events: Kafka Streams closes windows at most once a second, and only when an event arrives.
     await closeWindows()
     return null
   }).catch(() => false)
@@ -143,7 +143,7 @@ function answersTo({ answers, events }: MeasureDeps, query: string): string {
   return text
 }
 
-/** The fields of results that can have an id of a closing event. */
+/** The result fields that may contain the ID of a window-closing event. */
 interface ClosingFields {
   readonly id?: number
   readonly bidder?: number
@@ -156,7 +156,6 @@ function isClosing(value: ClosingFields | null): boolean {
   return id === CLOSING.person || [bidder, key].includes(CLOSING.bidder) || auctions.includes(CLOSING.auction)
 }
 
-/** Keys are numbers, or none. */
 function keyOf(key: Uint8Array | null): number | null {
   return key === null ? null : Number(Buffer.from(key).toString())
 }

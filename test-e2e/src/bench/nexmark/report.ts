@@ -16,14 +16,14 @@ const TITLES: Readonly<Record<string, string>> = {
 
 type Figures = Omit<Measurement, 'query' | 'system'>
 
-/** The medians of a query. */
+/** The median results of a query. */
 export interface Comparison {
   readonly query: string
   readonly millrace: Figures
   readonly kafkaStreams: Figures | null
 }
 
-/** In the order of the queries' numbers. */
+/** Returns a comparison for each query, in query order. */
 export function compare(measured: readonly Measurement[]): Comparison[] {
   const ordered = measured.toSorted((a, b) => a.query.localeCompare(b.query, undefined, { numeric: true }))
   return Array.from(

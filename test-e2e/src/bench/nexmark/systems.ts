@@ -4,7 +4,7 @@ import { join } from 'node:path'
 /** A library whose speed is measured. */
 export interface System {
   readonly name: 'Millrace' | 'Kafka Streams'
-  /** Starts the process that runs the queries, without its arguments. */
+  /** The command that starts the query process, without its arguments. */
   readonly command: readonly [string, ...string[]]
 }
 
@@ -17,7 +17,7 @@ export function kafkaStreams(libs: string, directory: string): System {
   const source = join(import.meta.dirname, 'Nexmark.java')
   const compiled = spawnSync('javac', ['-nowarn', '-d', directory, '-cp', `${libs}/*`, source])
   if (compiled.status !== 0) throw new Error(`cannot compile ${source}: ${compiled.stderr.toString()}`)
-  // The CPU time of a compiler thread can be read only while it exists.
+  // Keep the JIT compiler threads alive, because a thread's CPU time can be read only while it exists.
   const options = ['-Xmx1g', '-XX:-UseDynamicNumberOfCompilerThreads', '-cp', `${directory}:${libs}/*`]
   return { name: 'Kafka Streams', command: ['java', ...options, 'Nexmark'] }
 }

@@ -1,4 +1,5 @@
-// Runs queries of NEXMark, with the arguments and commands of `Nexmark.java`. All options have their defaults, so event time is tracked on idle inputs.
+// Runs NEXMark queries, with the same arguments and commands as `Nexmark.java`. It uses default options, which include
+// tracking event time on idle inputs.
 import { createInterface } from 'node:readline'
 import { streams, type Worker } from '@millrace/streams'
 import { QUERIES } from '../../../../packages/sdk/streams/test/nexmark/queries.ts'

@@ -24,7 +24,7 @@ const { values, say } = program(USAGE, {
 const TIMEOUT_MS = 900_000
 const CONCURRENT_RECORDS = 1_000
 
-/** The time that something took, and the CPU time of each node. */
+/** The duration of an operation, and the CPU time of each node. */
 interface Cost {
   readonly seconds: number
   readonly cpuSeconds: readonly number[]
@@ -40,14 +40,14 @@ interface Run {
   readonly replicationFactor: number
   readonly partitions: number
   readonly topics: number
-  /** Until every partition has a leader and all replicas in sync. */
+  /** The cost of creating topics in one request, until every partition has a leader and a full ISR. */
   readonly createdInOneRequest: Cost
   readonly createdInManyRequests: Cost
   readonly firstRecords: Cost
-  /** Of one core, for each node. */
+  /** Each node's idle CPU use, as a percentage of one core. */
   readonly idleCpuPercent: readonly number[]
   readonly residentMb: readonly number[]
-  /** From the start of the processes until every partition has a leader, and until each has taken another record. */
+  /** The cost of a restart, measured until every partition has a leader, and until each has accepted a record. */
   readonly leadersAfterKill: Cost
   readonly recordsAfterKill: Cost
 }
@@ -64,7 +64,7 @@ async function costOf(cluster: ProcessCluster, run: () => Promise<void>): Promis
   return { seconds, cpuSeconds: cpuSeconds(cluster).map((now, at) => now - (before[at] as number)) }
 }
 
-/** Waits until all partitions have a leader, or a leader and all replicas in sync. */
+/** Waits until all partitions have a leader and, optionally, a full ISR. */
 async function allLed(
   { admin }: Client,
   topics: readonly Topic[],

@@ -11,7 +11,7 @@ if (job.kind === 'counts') {
   const takeSteps = await countSteps()
   send(await countScenes(await loadProduct(job.checkout), job, takeSteps))
 } else {
-  // It loads the metadata package, which must not come before the counting.
+  // Import lazily: jobs.ts loads the metadata package, which a `counts` job must not load before counting starts.
   const { measureDecisions, runEvents } = await import('./jobs.ts')
   const product = await loadProduct(job.checkout)
   if (job.kind === 'events') runEvents(product, job, send)

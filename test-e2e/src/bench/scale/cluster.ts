@@ -24,7 +24,7 @@ export interface ClusterOptions extends Size {
   readonly controllers: number
   readonly link: Link
   readonly properties?: Readonly<Record<string, string>>
-  /** False: computing takes no virtual time, so all counts are repeatable. */
+  /** Whether CPU time advances virtual time. If false, all counts are deterministic. */
   readonly chargesCpu: boolean
 }
 
@@ -36,17 +36,17 @@ export class LogCounts {
   changedPartitions = 0
   /** The Raft terms of the entries. More than one means a failover. */
   readonly terms = new Set<number>()
-  /** Brokers that were fenced although they ran and could be reached. */
+  /** The number of brokers that were fenced although they were running and reachable. */
   fencedAlive = 0
   /** The longest time from the proposal of an entry until a serving broker had applied it. */
   lastReaderUs = 0
-  /** The full garbage collections that were divided among the nodes. */
+  /** The durations of the shared heap's full garbage collections, whose cost was split among the nodes. */
   readonly collectionsUs: number[] = []
-  /** When a controller first reported that it fences a broker. */
+  /** When a controller first reported fencing a broker. */
   detectedUs: number | null = null
 }
 
-/** A wait ended at its deadline. */
+/** Thrown when a wait times out. */
 export class NotReached extends Error {}
 
 const FIRST_CONTROLLER = 10_001
@@ -57,9 +57,9 @@ const PROGRESS_MS = 30_000
 setFlagsFromString('--expose-gc')
 const collectGarbage = runInNewContext('gc') as () => void
 
-/** The heap and the buffers of this process that are in use. */
+/** Returns the bytes of heap and buffers that this process uses. */
 export function liveBytes(): number {
-  // Buffers are freed after the collection that finds them.
+  // Collect twice, because buffers are freed only after the collection that finds them.
   collectGarbage()
   collectGarbage()
   const { heapUsed, arrayBuffers } = process.memoryUsage()
@@ -74,7 +74,7 @@ export class Cluster {
   readonly brokers: readonly StubBroker[]
   readonly shared: SharedImage
   counts = new LogCounts()
-  /** The CPU time from its election until the controller was active. */
+  /** The CPU time from the controller's election until it became active. */
   takeoverUs = 0
   /** Called once in each virtual millisecond. */
   watch: () => void = () => {}
@@ -116,7 +116,8 @@ export class Cluster {
     }
     this.controllers = controllers.map(({ id }) => new ControllerNode(id, parts))
     this.brokers = Array.from({ length: options.brokers }, (_, at) => new StubBroker(at + 1, parts))
-    // The heap holds an image for each controller, and one for the brokers. A real controller collects only its own.
+    // Split the pause: the shared heap holds one metadata image per controller and one for the brokers, whereas a real
+    // controller's heap holds only its own.
     this.simulation.collected = (us) => {
       this.counts.collectionsUs.push(us)
       for (const { host } of this.controllers) host.process.pause(us / (controllers.length + 1))
@@ -137,14 +138,14 @@ export class Cluster {
     return this.controllers.find(({ controller }) => controller?.active === true)
   }
 
-  /** The partitions whose leader, according to the committed metadata, is nobody or a broker that does not serve. */
+  /** The number of partitions that have no leader in the committed metadata, or whose leader is not serving. */
   get leaderless(): number {
     let count = 0
     for (const [id, led] of this.shared.leaderships) if (this.brokers[id - 1]?.isServing !== true) count += led
     return count
   }
 
-  /** Throws {@link NotReached} after 30 virtual minutes. */
+  /** Runs the simulation until the condition holds. Throws {@link NotReached} after 30 virtual minutes. */
   until(what: string, isReached: () => boolean): void {
     const deadlineUs = this.nowUs + WAIT_US
     for (;;) {
@@ -169,7 +170,7 @@ export class Cluster {
     this.until('time passes', () => this.nowUs >= endUs)
   }
 
-  /** These brokers are unfenced, and no leader has an ISR left to expand. */
+  /** Whether these brokers are unfenced and all ISR expansions are done. */
   hasRejoined(brokers: readonly StubBroker[]): boolean {
     return (
       brokers.every((one) => one.isServing && one.isConnected && this.#unfenced.get(one.id) === one.incarnationId) &&
@@ -177,13 +178,13 @@ export class Cluster {
     )
   }
 
-  /** Every reachable broker has rejoined, and has all metadata. */
+  /** Whether every reachable broker has rejoined and has all metadata. */
   get isInSync(): boolean {
     const reachable = this.brokers.filter(({ isReachable }) => isReachable)
     return reachable.every(({ image }) => image.index >= this.shared.image.index) && this.hasRejoined(reachable)
   }
 
-  /** Waits until the brokers are in sync and the log has stood still for half a second. */
+  /** Waits until the brokers are in sync and the metadata log has been idle for half a second. */
   settle(): void {
     this.until('the cluster is at rest', () => this.nowUs - this.#lastEntryUs > 500_000 && this.isInSync)
   }
@@ -198,7 +199,7 @@ export class Cluster {
   #showProgress(what: string): void {
     this.#progressMs = performance.now()
     const state = this.#isSeeding ? '' : `; ${this.#state()}`
-    // The event loop does not run during a simulation.
+    // Write synchronously, because the event loop does not run during a simulation.
     writeSync(2, `      at ${(this.nowUs / 1e6).toFixed(1)} s of virtual time, waiting until ${what}${state}\n`)
   }
 
@@ -213,7 +214,10 @@ export class Cluster {
     ].join(', ')
   }
 
-  /** The topics are written straight into the log, while no controller is active, and the brokers are given them for free. */
+  /**
+   * Writes the topics directly to the metadata log while no controller is active. Brokers receive them at no simulated
+   * cost.
+   */
   #seed(options: ClusterOptions): void {
     const { brokers, controllers, shared } = this
     for (const node of [...controllers, ...brokers]) node.start()
@@ -245,12 +249,12 @@ export class Cluster {
     leader.pretend('leader')
     this.until('the controller is active', () => this.active !== undefined)
     this.takeoverUs = leader.host.usage.cpuUs
-    // The first entry makes the controllers take the snapshot that is due.
+    // Write one entry before measuring, so that the controllers take their overdue snapshot now.
     this.simulation.isCharging = false
     this.settle()
     this.brokers[0]?.stamp()
     this.pass(1_000_000)
-    // Real brokers do not send their heartbeats at the same moment.
+    // Stagger the heartbeats, as they would be with real brokers.
     for (const broker of this.brokers) {
       broker.beat()
       this.pass(2_000_000 / this.brokers.length)
@@ -265,7 +269,7 @@ export class Cluster {
     if (!this.#isSeeding) this.#committed.push(entry)
   }
 
-  /** Applies the newly committed entries to the shared image, in messages like those of the controller. */
+  /** Applies newly committed entries to the shared image, batched as the controller would send them. */
   #follow(): void {
     this.#lastEntryUs = this.nowUs
     while (this.#committed.length > 0) {
@@ -301,7 +305,7 @@ export class Cluster {
   }
 }
 
-/** A batch begins with a byte for its format and the number of its records. */
+/** Reads a metadata batch's record count, which follows its format byte. */
 function countRecords(batch: Uint8Array): number {
   const reader = new Reader(batch)
   reader.uint8()

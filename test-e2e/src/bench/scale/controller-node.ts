@@ -11,7 +11,7 @@ type Quorum = ReturnType<Product['createQuorum']>
 type Listener = Parameters<Product['createQuorum']>[2]
 type Leadership = Parameters<Listener['leadership']>[0]
 
-/** Every call of the disk takes this long, like a sync on an SSD. */
+/** The latency of every disk operation, similar to an fsync on an SSD. */
 const DISK_US = 1000
 const SNAPSHOT_BYTES = 20 * 1024 * 1024
 
@@ -20,7 +20,7 @@ export interface ControllerDeps {
   readonly network: Network
   readonly controllers: readonly { readonly id: number; readonly address: Address }[]
   readonly properties: ReadonlyMap<string, string>
-  /** While the harness fills the log, the controllers take no snapshots. */
+  /** Whether the harness is still filling the log. Controllers take no snapshots until it is done. */
   isSeeding(): boolean
   proposed(index: number): void
   committed(entry: CommittedEntry): void
@@ -91,13 +91,13 @@ export class ControllerNode {
     this.controller = this.#quorum = this.#listener = null
   }
 
-  /** Tells the controller that it leads, or that nobody does, whatever the quorum says. */
+  /** Overrides the leadership that the controller sees, regardless of the quorum's actual state. */
   pretend(kind: Leadership['kind']): void {
     const term = this.#quorum?.status.term ?? 0
     this.host.process.post(() => this.#listener?.leadership({ kind, term, leader: null }))
   }
 
-  /** Appends an entry to the log without a decision of the controller. */
+  /** Appends an entry directly to the log, bypassing the controller. */
   append(payload: Uint8Array): number {
     const at = this.#quorum?.propose(payload)
     if (at === null || at === undefined) throw new Error(`controller ${this.id} does not lead the quorum`)

@@ -1,4 +1,4 @@
-// What each event costs in counts, which are the same on every machine.
+// Measures the cost of each event as operation counts, which are the same on every machine.
 import { Session } from 'node:inspector/promises'
 import { AdminLoad } from './admin-load.ts'
 import { Cluster, type ClusterOptions } from './cluster.ts'
@@ -11,7 +11,9 @@ export interface Counts {
   readonly records: number
   readonly logBytes: number
   readonly sentBytes: number
-  /** The blocks of code that ran in the metadata package, in all nodes. No partition can be visited without some. */
+  /**
+   * The number of code blocks executed in the metadata package on all nodes. It reveals any scan over the partitions.
+   */
   readonly steps: number
 }
 
@@ -42,7 +44,9 @@ const SCENES = {
 }
 export type SceneCounts = Readonly<Record<keyof typeof SCENES, Counts>>
 
-/** Returns a function for the steps since its last call. V8 counts only in code that is loaded afterwards. */
+/**
+ * Returns a function that reports the code blocks executed since its last call. V8 counts only code loaded after this.
+ */
 export async function countSteps(): Promise<() => Promise<number>> {
   const session = new Session()
   session.connect()

@@ -1,4 +1,4 @@
-// The faults that a cluster of any size must get through, each with its bound.
+// The faults that a cluster of any size must recover from, each with a limit that it must meet.
 import { AdminLoad } from './admin-load.ts'
 import { type Cluster, liveBytes } from './cluster.ts'
 import type { ControllerNode } from './controller-node.ts'
@@ -7,7 +7,7 @@ import { type Costs, Meter } from './meter.ts'
 import { sum } from './shared-image.ts'
 import { RACKS, type StubBroker } from './stub-broker.ts'
 
-/** A measured value and the most that it may be. */
+/** A measured value and its upper limit. */
 export interface Check {
   readonly what: string
   readonly value: number
@@ -17,7 +17,7 @@ export interface Check {
 
 export interface Outcome {
   readonly checks: readonly Check[]
-  /** Null for an event that does not run on the simulated cluster. */
+  /** The costs, or null if the event does not run on the simulated cluster. */
   readonly costs: Costs | null
   readonly note?: string
 }
@@ -62,7 +62,7 @@ export function brokerKilled(cluster: Cluster): Outcome {
   return { checks, costs }
 }
 
-/** Returns when the controller has found the first of them dead. */
+/** Cuts off one rack, and returns the time at which the controller detects the first failed broker. */
 function cutThird(cluster: Cluster, meter: Meter): number {
   for (const { host } of oneRack(cluster)) host.cut()
   cluster.until('a broker is fenced', () => cluster.counts.detectedUs !== null)
@@ -80,7 +80,10 @@ export function thirdCutOff(cluster: Cluster): Outcome {
   }
 }
 
-/** A registration is a decision that needs a majority, so the first one that is answered shows that the next controller works. */
+/**
+ * Kills the active controller. The failover counts as complete when a broker registration succeeds, because that needs
+ * a majority.
+ */
 function killController(cluster: Cluster, meter: Meter): { readonly killed: ControllerNode; readonly check: Check } {
   const killed = activeController(cluster)
   const killedUs = cluster.nowUs
@@ -112,7 +115,7 @@ export function controllerKilledMeanwhile(cluster: Cluster): Outcome {
   return { checks: [check, led], costs: meter.costs() }
 }
 
-/** Up to ten brokers of one rack at a time. */
+/** Splits the brokers into restart waves of up to ten brokers from the same rack. */
 function splitIntoWaves({ brokers }: Cluster): (readonly StubBroker[])[] {
   return Array.from({ length: RACKS }, (_, rack) => brokers.filter((broker) => broker.rack === rack)).flatMap((rack) =>
     Array.from({ length: Math.ceil(rack.length / WAVE_BROKERS) }, (_, at) =>
@@ -121,7 +124,9 @@ function splitIntoWaves({ brokers }: Cluster): (readonly StubBroker[])[] {
   )
 }
 
-/** Topics are created and deleted meanwhile, which is the second outcome. */
+/**
+ * Performs a rolling restart while topics are created and deleted. Returns one outcome for each of the two activities.
+ */
 export function rollingRestart(cluster: Cluster, options: EventOptions): readonly [Outcome, Outcome] {
   const meter = new Meter(cluster)
   const load = new AdminLoad(cluster, options.newTopics)
@@ -158,7 +163,7 @@ export function rollingRestart(cluster: Cluster, options: EventOptions): readonl
   ]
 }
 
-/** All nodes share one heap, so whatever it gains is counted against one controller. */
+/** Measures a cold start. All nodes share one heap, so its whole growth is attributed to one controller. */
 export function coldStart(cluster: Cluster): Outcome {
   const { brokers, controllers, snapshots } = cluster
   const heapBytes = (): number => liveBytes() - sum(controllers.map(({ disk }) => disk.storedBytes))
@@ -168,7 +173,7 @@ export function coldStart(cluster: Cluster): Outcome {
   const meter = new Meter(cluster)
   for (const node of [...controllers, ...brokers]) node.start()
   let peakBytes = restingBytes
-  // The Raft logs are in memory too.
+  // Subtract the Raft logs, which the simulation keeps in memory.
   const sample = (): void =>
     void (peakBytes = Math.max(peakBytes, heapBytes() - controllers.length * cluster.counts.bytes))
   cluster.until('the brokers have registered', () => brokers.every(({ epoch }) => epoch !== -1))
@@ -188,7 +193,10 @@ export function coldStart(cluster: Cluster): Outcome {
   }
 }
 
-/** The hour is compressed: the directory stamps of sixty minutes, and the restart of another broker. */
+/**
+ * Simulates a broker that is away for an hour. Instead of waiting, it writes an hour's worth of directory generation
+ * updates and restarts another broker.
+ */
 export function oldImage(cluster: Cluster): Outcome {
   const [, absent, restarted] = cluster.brokers as readonly [StubBroker, StubBroker, StubBroker]
   absent.host.cut()

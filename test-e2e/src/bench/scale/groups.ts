@@ -1,4 +1,4 @@
-// A group coordinator is killed. Another broker loads its groups with the production classes, and answers their members.
+// Measures a group coordinator failover: another broker loads the groups with production code and serves their members.
 import { assert, ErrorCode, OFFSETS_TOPIC } from '@millrace/base'
 import { MetadataDelta, type CoordinatedReplica, GroupCoordinator, type GroupCall } from '@millrace/broker'
 import type { ClusterImage, TopicImage } from '@millrace/metadata'
@@ -12,21 +12,21 @@ export interface GroupsSize {
   readonly groups: number
   readonly members: number
   readonly brokers: number
-  /** The commits of each member that compaction has not removed yet. Default: half an hour of them, one every 5 seconds. */
+  /** The number of uncompacted commits per member. The default is half an hour's worth, at one every 5 seconds. */
   readonly commits?: number
 }
 
-/** All times are processor time. */
+/** The results of a coordinator failover. All times are CPU times. */
 export interface CoordinatorFailover {
-  /** Until the new coordinator has nothing left to do, which includes matching regular expressions again. */
+  /** The time until the new coordinator is idle, including re-evaluating regex subscriptions. */
   readonly cpuMs: number
   readonly longestCallbackMs: number
-  /** From the moment it is leader until it has answered a heartbeat of each member. The network and the disk take no time. */
+  /** The time from becoming leader until every member has had a heartbeat response, excluding network and disk time. */
   readonly heardAgainMs: number
-  /** The members of the killed coordinator. Each has kept its generation, or the run throws. */
+  /** The number of members that failed over. The run throws unless each keeps its generation. */
   readonly heard: number
   readonly loadedBytes: number
-  /** What the creation of a topic that no group reads costs the new coordinator. */
+  /** The time that the new coordinator spends when a topic without subscribers is created. */
   readonly newTopicMs: number
 }
 
@@ -43,8 +43,8 @@ interface Member {
 }
 
 /**
- * Each group reads two topics of its own. Half of the groups are classic ones, and one in ten subscribes with a regular expression. One
- * broker gets all shards of the killed one, which is the worst case.
+ * Simulates the worst case, in which one broker takes over all shards of the killed coordinator. Each group reads two
+ * topics of its own. Half of the groups are classic, and one in ten subscribes by regex.
  */
 export function coordinatorFailover({ groups, members, brokers, commits = 360 }: GroupsSize): CoordinatorFailover {
   const cluster = new Harness({ 'max.partitions': String(2 ** 31 - 1) }).start(1)
@@ -104,7 +104,7 @@ function formGroup(node: Node, group: number, size: number): Member[] {
     return node.answer<Shapes.ConsumerHeartbeatResponse>(groupId, requests.consumerHeartbeat(said)).memberEpoch
   }
   let joined = Array.from({ length: size }, (_, at) => ({ memberId: `${groupId}-${at}`, generation: 0 }))
-  // The members join, give up partitions, and take theirs.
+  // Members need several heartbeats to join, revoke partitions and receive their final assignment.
   for (let round = 0; round < 4; round++) {
     joined = joined.map(({ memberId, generation }) => ({ memberId, generation: beat(memberId, generation) }))
     node.settle()
@@ -127,7 +127,7 @@ function formClassicGroup(node: Node, group: number, size: number): Member[] {
   return joined.map(({ memberId, generation }) => ({ groupId, isClassic: true, memberId, generation }))
 }
 
-/** Each member commits its share of the partitions once. The further commits are copies of these batches. */
+/** Has each member commit its partitions once, then duplicates those batches for the remaining commits. */
 function commit(
   node: Node,
   all: readonly Member[],
@@ -207,7 +207,7 @@ class Node {
       this.timed(() => this.coordinator.replicaChanged(this.replica(partition, batches, leaderEpoch)))
   }
 
-  /** The list gets the response. */
+  /** Submits a request, and returns an array to which the response will be appended. */
   ask<R>(groupId: string, request: GroupCall<R>['request']): R[] {
     const responses: R[] = []
     const failed = (error: ErrorCode): void => assert(false, `a request of ${groupId} failed with ${error}`)

@@ -7,7 +7,7 @@ type Name = Pick<PartitionImage, 'topicId' | 'partition'>
 /** The partitions whose leaders have to add a follower to the ISR. The logs are empty, so a follower is in sync as soon as it is unfenced. */
 export class IsrExpansions {
   readonly #image: ClusterImage
-  /** By leader and topic. */
+  /** The partitions with a pending ISR expansion, by leader and topic. */
   readonly #due = new Map<number, Map<Uuid, Set<number>>>()
 
   constructor(image: ClusterImage) {
@@ -25,12 +25,12 @@ export class IsrExpansions {
     topics.set(one.topicId, (topics.get(one.topicId) ?? new Set<number>()).add(one.partition))
   }
 
-  /** These partitions have changed, or a request for them has ended. */
+  /** Rechecks partitions that have changed or whose AlterPartition request has completed. */
   checkAgain(names: readonly Name[]): void {
     for (const { topicId, partition } of names) this.check(this.#image.partition(topicId, partition))
   }
 
-  /** The next request of a leader. */
+  /** Takes the items for a leader's next AlterPartition request. */
   take(leader: number): AlterPartitionItem[] {
     const items: AlterPartitionItem[] = []
     const topics = this.#due.get(leader) ?? new Map<Uuid, Set<number>>()

@@ -1,4 +1,4 @@
-// The work of one child process: each cluster gets a heap of its own.
+// The jobs that run in child processes, so that each cluster has its own heap.
 import { Cluster, type ClusterOptions, liveBytes, NotReached } from './cluster.ts'
 import * as events from './events.ts'
 import type { EventOptions, Outcome } from './events.ts'
@@ -22,12 +22,15 @@ export const EVENTS = {
 } as const
 export type EventId = keyof typeof EVENTS
 
-/** The events that can share a cluster, in order. It does not recover from 2, 3b and 5. */
+/**
+ * Sequences of events that can share a cluster. Events 2, 3b and 5 come last, because the cluster is not reusable
+ * afterwards.
+ */
 export const SCENES: readonly (readonly EventId[])[] = [['8', '1', '9', '3a', '7', '2'], ['3b'], ['4', '6', '5']]
 
 export interface EventResult extends Outcome {
   readonly event: EventId
-  /** All checks hold, and no living broker was fenced. */
+  /** Whether all checks passed and no healthy broker was fenced. */
   readonly isMet: boolean
 }
 
@@ -48,7 +51,8 @@ export function runEvents(
   const restarts = options.events.includes('4') || options.events.includes('6')
   const properties = {
     'max.partitions': String(2 * options.partitions + 10_000),
-    // Leaders are balanced during the rolling restart, as they would be in one that takes minutes.
+    // Shorten the interval so that leaders are rebalanced during the rolling restart, as in a real one that takes
+    // minutes.
     ...(restarts && { 'leader.imbalance.check.interval.seconds': '10' }),
   }
   const cluster = new Cluster(product, { ...options, properties })
@@ -79,7 +83,7 @@ export function runEvents(
   }
 }
 
-/** The members are heard again when the new leaders are known and the next coordinator has loaded their groups. */
+/** Computes the coordinator failover time: the time to announce new leaders plus the time to load the groups. */
 function coordinatorKilled({ costs }: Outcome, brokers: number): Outcome {
   const { heardAgainMs, longestCallbackMs, heard } = coordinatorFailover({ groups: 10_000, members: 50_000, brokers })
   return {
@@ -93,10 +97,11 @@ export function measureDecisions(product: Product, options: ClusterOptions): Dec
   const link = { megabits: Number.POSITIVE_INFINITY, latencyUs: 0 }
   const cluster = new Cluster(product, { ...options, controllers: 1, link })
   const { imageBytes, snapshotBytes } = measureImage(product, cluster)
-  // No broker restarts or has to catch up, because an earlier release needs seconds for each snapshot and loses its sessions meanwhile.
+  // Only fence brokers, never restart them. Earlier releases need seconds per snapshot, and would lose sessions while a
+  // broker catches up.
   const fence = (failed: readonly StubBroker[], fail: (broker: StubBroker) => void): Costs => {
     const meter = new Meter(cluster)
-    // Their sessions then expire in the same moment.
+    // Send a heartbeat from each broker first, so that their sessions expire together.
     for (const broker of failed) broker.beat()
     cluster.pass(1000)
     for (const broker of failed) fail(broker)

@@ -1,4 +1,5 @@
-// Simulates clusters of up to a million partitions with the production controller, and prints how long they take to get over nine faults.
+// Simulates clusters of up to a million partitions with the production controller, and prints how long they take to
+// recover from nine faults.
 import { heapFlags } from '@millrace/cli'
 import { releasedCheckout } from '../../harness/cluster/released-program.ts'
 import { cleanAtSignal, exitWith, program } from '../../harness/program.ts'
@@ -40,9 +41,10 @@ const options = program(USAGE, {
 const { values, say } = options
 const nodeOptions = [
   ...heapFlags('server'),
-  // On the command line, V8 ignores a growth factor of 1 for the young generation.
+  // Cap the young generation directly, because V8 ignores a growth factor of 1 on the command line.
   '--max-semi-space-size=1',
-  // V8 collects the whole heap after every 64 MB of buffers. Here the messages of all nodes would count against that one limit.
+  // Otherwise V8 runs a full GC after every 64 MB of buffers, and here the messages of all nodes would count toward
+  // that.
   '--external-memory-accounted-in-global-limit',
   ...(values.profile === undefined ? [] : ['--cpu-prof', `--cpu-prof-dir=${values.profile}`]),
   ...(values['whole-collections'] ? ['--no-incremental-marking', '--single-threaded-gc'] : []),

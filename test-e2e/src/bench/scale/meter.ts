@@ -3,7 +3,6 @@ import type { Host } from './network.ts'
 import { sum } from './shared-image.ts'
 import { longestOf } from './simulation.ts'
 
-/** What an event has cost. */
 export interface Costs {
   /** The longest time in which a partition had no leader, or a reachable broker did not know the new one. */
   readonly leaderlessMs: number
@@ -11,32 +10,34 @@ export interface Costs {
   readonly controllerCallbackMs: number
   /** The longest callback that included no full garbage collection. */
   readonly controllerWorkMs: number
-  /** The beginning of that callback's source text. */
+  /** The start of the longest callback's source text, to identify it. */
   readonly controllerCallback: string
   readonly brokerCallbackMs: number
   readonly brokerWorkMs: number
-  /** Of all controllers, to brokers and to each other. */
+  /** The bytes that all controllers sent to brokers and to each other. */
   readonly sentBytes: number
   readonly entries: number
   readonly records: number
   readonly logBytes: number
   readonly changedPartitions: number
-  /** Of the busiest controller. */
+  /** The CPU time of the busiest controller. */
   readonly controllerCpuMs: number
   readonly lastReaderMs: number
-  /** The long collections of the shared heap, of which each controller was charged only its share. */
+  /** The long garbage collections of the shared heap. Each controller was charged only its share of them. */
   readonly dividedCollectionsMs: readonly number[]
   /** The busiest resource since the fault was detected, if it was busy for at least a third of that time. */
   readonly boundBy: 'controller CPU' | 'controller link' | 'broker CPU' | 'timeouts and round trips'
 }
 
-/** Measures a cluster from its construction on. */
+/** Measures a cluster, starting when the meter is created. */
 export class Meter {
   readonly startUs: number
   readonly #cluster: Cluster
   readonly #snapshots: number
   #longestOutageUs = 0
-  /** `index` is the entry that gave the last partition a leader. */
+  /**
+   * The current period with leaderless partitions. `index` is the metadata entry that gave the last of them a leader.
+   */
   #outage: { readonly sinceUs: number; index: number | null } | null = null
   #busySinceUs: number
   #before = new Map<Host, { readonly cpuUs: number; readonly sentBytes: number }>()
@@ -49,7 +50,7 @@ export class Meter {
     cluster.watch = () => this.#watch()
   }
 
-  /** What comes before this moment is the wait for a timeout, and does not count for `boundBy`. */
+  /** Marks the moment when the fault was detected. The wait before it is excluded from `boundBy`. */
   detected(): void {
     const { nowUs, network } = this.#cluster
     this.#busySinceUs = nowUs
@@ -58,7 +59,7 @@ export class Meter {
     )
   }
 
-  /** Waits until every partition has a leader and this share of the reachable brokers knows it. */
+  /** Waits until every partition has a leader that is known to the fraction `share` of the reachable brokers. */
   untilLed(share = 1): void {
     this.#cluster.until('every partition has a leader', () => this.#outage === null || this.#knowing() >= share)
   }

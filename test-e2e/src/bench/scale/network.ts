@@ -1,14 +1,15 @@
-// Machines on a switch. Each has one link with a bandwidth in both directions, which its streams share as under Linux's fair queueing.
+// Simulates machines on a switch. Each has one full-duplex link, whose bandwidth its streams share as in Linux's fair
+// queueing.
 import type { AcceptPeer, Address, Lane, PeerHandler, Peers, PeerStream } from '@millrace/base'
 import { Process, type Simulation, Usage } from './simulation.ts'
 
 export interface Link {
   readonly megabits: number
-  /** One way. */
+  /** The one-way latency. */
   readonly latencyUs: number
 }
 
-/** What a stream may send before the next one has its turn. */
+/** The bytes that a stream may send before the next stream is served. */
 const QUANTUM_BYTES = 64 * 1024
 /** The headers of gRPC, HTTP/2, TCP, IP and Ethernet. */
 const HEADER_BYTES = 80
@@ -45,10 +46,10 @@ export class Host implements Peers {
   process: Process
   isCut = false
   #accept: AcceptPeer | null = null
-  /** Streams that were idle are served before those with a backlog. */
+  /** Streams that were idle until now. They are served before streams with a backlog. */
   readonly #fresh: End[] = []
   readonly #backlogged: End[] = []
-  /** The stream that has the turn, and how much of its quantum is left. */
+  /** The stream that is currently sending, and the rest of its quantum. */
   #turn: { readonly end: End; readonly leftBytes: number } | null = null
   #isSending = false
   #receivingUntilUs = 0
@@ -60,7 +61,7 @@ export class Host implements Peers {
     network.hosts.set(name, this)
   }
 
-  /** The process exits, and the kernel resets its connections. */
+  /** Kills the process and resets its connections, as the kernel would. */
   kill(): void {
     this.process.kill()
     this.#accept = null
@@ -71,7 +72,7 @@ export class Host implements Peers {
     this.process = new Process(this.network.simulation, this.usage)
   }
 
-  /** Packets are lost until `isCut` is reset. Both sides notice by their keepalive. */
+  /** Drops all packets until `isCut` is reset. Both sides detect this through keepalives. */
   cut(): void {
     this.isCut = true
     for (const end of this.ends) end.break(KEEPALIVE_US)
@@ -105,7 +106,7 @@ export class Host implements Peers {
     this.process.after(2 * this.network.link.latencyUs, () => done(seen))
   }
 
-  /** A stream that was idle has something to send. */
+  /** Queues an idle stream that now has data to send. */
   schedule(end: End): void {
     this.#fresh.push(end)
     if (this.#isSending) return
@@ -113,7 +114,7 @@ export class Host implements Peers {
     this.network.simulation.at(this.network.simulation.nowUs, this.#sendNext)
   }
 
-  /** Returns when bytes that the sender has put on its link by `sentUs` have crossed this machine's link too. */
+  /** Returns the time at which bytes that left the sender at `sentUs` have also crossed this machine's link. */
   receive(bytes: number, sentUs: number): number {
     const { network } = this
     this.#receivingUntilUs = Math.max(sentUs, this.#receivingUntilUs + network.transferUs(bytes))
@@ -142,7 +143,7 @@ export class Host implements Peers {
 
 interface Packet {
   leftBytes: number
-  /** A long callback sends later than it began. */
+  /** The time of the send, which may be well after the start of the callback that made it. */
   readonly sentUs: number
   readonly arrive: (peer: End) => void
 }
@@ -182,7 +183,8 @@ class End implements PeerStream {
   }
 
   sendParts(parts: readonly Uint8Array[]): boolean {
-    // A controller never modifies these frames. Copies of a snapshot for all brokers would make V8 collect the shared heap hundreds of times.
+    // Avoid copying, since a controller never modifies these frames. Copying a snapshot for every broker would trigger
+    // hundreds of full garbage collections.
     return this.send(parts.length === 1 ? (parts[0] as Uint8Array) : Buffer.concat(parts))
   }
 
@@ -198,7 +200,7 @@ class End implements PeerStream {
     else this.#closed(why, why)
   }
 
-  /** Nothing more gets through, and both sides learn of it after a delay. */
+  /** Breaks the stream immediately, and notifies both sides after `delayUs`. */
   break(delayUs: number): void {
     for (const end of this.peer === null ? [this] : [this, this.peer]) {
       end.peer = null
@@ -207,7 +209,7 @@ class End implements PeerStream {
     }
   }
 
-  /** Puts up to a quantum on the link. */
+  /** Transmits up to `QUANTUM_BYTES` on the link. */
   transmit(): { readonly bytes: number; readonly untilUs: number } {
     const { network } = this.#host
     const { peer } = this
@@ -240,7 +242,7 @@ class End implements PeerStream {
     const { simulation, link } = this.#host.network
     this.queuedBytes += bytes + HEADER_BYTES
     if (this.peer === null) return
-    // What the opener sends at once must not overtake its hello.
+    // Delay data that is sent right after opening, so that it does not overtake the stream's hello message.
     const sentUs = simulation.nowUs + (this.peer.#handler === null ? 3 * link.latencyUs : 0)
     this.#packets.push({ leftBytes: bytes + HEADER_BYTES, sentUs, arrive })
     if (this.isScheduled) return

@@ -11,7 +11,7 @@ export interface Results {
   readonly sizes: (Size & { readonly events: EventResult[] })[]
 }
 
-/** The most that a callback may take. */
+/** The maximum allowed duration of a callback. */
 const CALLBACK_MS = 50
 
 export function sizeName({ partitions, brokers }: Size): string {
@@ -22,7 +22,7 @@ function amount(value: number, unit: Check['unit']): string {
   return unit === 'ms' ? duration(value) : `${figure(value)}${unit === 'times' ? ' ×' : ''}`
 }
 
-/** One line of progress. */
+/** Formats an event's result as a progress line. */
 export function describeEvent({ event, checks, costs, isMet, note }: EventResult): string {
   const parts = checks.map(({ what, value, unit }) => `${what}: ${amount(value, unit)}`)
   if (note !== undefined) parts.push(note)
@@ -34,7 +34,7 @@ export function describeEvent({ event, checks, costs, isMet, note }: EventResult
   return `${event} ${EVENTS[event]}: ${isMet ? 'met' : 'MISSED'}; ${parts.join('; ')}`
 }
 
-/** Records, log, CPU time and the longest callback. */
+/** Formats the cost of fencing: records, log size, CPU time and the longest callback. */
 export function describeFencing(costs: DecisionCosts['oneFenced']): string {
   const times = [costs.controllerCpuMs, costs.controllerCallbackMs].map(duration)
   return [figure(costs.records), bytes(costs.logBytes), ...times].join('; ')

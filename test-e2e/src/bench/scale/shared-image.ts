@@ -16,24 +16,24 @@ export interface CommittedEntry {
 
 /** What loading a snapshot costs a broker. */
 export interface LoadCost {
-  /** As it is sent. */
+  /** The size of the snapshot on the wire. */
   readonly bytes: number
-  /** While the chunks arrive. */
+  /** The CPU time per received chunk. */
   readonly usPerChunk: number
-  /** The callbacks from the last chunk on. */
+  /** The CPU time of each callback from the last chunk on. */
   readonly lastUs: readonly number[]
   readonly longest: Timing
 }
 
-/** A timer with a longer delay is no part of applying. */
+/** Timers with a longer delay than this do not count as part of applying metadata. */
 const NEXT_TURN_US = 10_000
 
 export class SharedImage {
-  /** By index. */
+  /** The CPU time needed to apply each entry, by log index. */
   readonly applyUs = new Map<number, number>()
   loadCost: LoadCost = { bytes: 0, usPerChunk: 0, lastUs: [], longest: longestOf([]) }
   longest = longestOf([])
-  /** Earlier commits do not compress. */
+  /** Undefined when measuring an older version that does not compress metadata. */
   readonly #compress: Product['compressMetadata'] | undefined
   readonly #membership: Membership
   readonly #turns: (() => void)[] = []
@@ -59,7 +59,7 @@ export class SharedImage {
       },
       {},
     )
-    // It never connects, so it needs none of the rest of a broker.
+    // This instance never connects, so the other broker components can be stubbed.
     const config = { nodeId: -2, clusterId: null, sessionTimeoutMs: 9000, controllers: [], logDirs: [] }
     const parts = { world, config, counters: {}, schedule: () => {} }
     this.#membership = new product.Membership(parts as unknown as ConstructorParameters<Product['Membership']>[0])
@@ -102,7 +102,7 @@ export class SharedImage {
     }
   }
 
-  /** To be called once, after `load`. */
+  /** Builds the leader counts. Call this once, after `load`. */
   countLeaders(): void {
     for (const topic of this.image.topics.values()) for (const one of topic.partitions) this.#setLeader(one)
   }
@@ -139,7 +139,7 @@ export class SharedImage {
     return { data: compressed ?? bytes, compressed: compressed !== null }
   }
 
-  /** Returns the CPU time of each callback. */
+  /** Processes a frame, and returns the CPU time of each resulting callback. */
   #receive(frame: Parameters<Membership['received']>[0]): Timing[] {
     const callbacks: Timing[] = []
     this.#turns.push(() => this.#membership.received(frame))

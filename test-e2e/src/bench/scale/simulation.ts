@@ -1,16 +1,20 @@
-// Virtual time in which computing takes time: the CPU time that a callback really uses keeps its process busy for that long.
+// A virtual-time simulation that accounts for CPU use: a callback keeps its process busy for the CPU time that it
+// really takes.
 import { getHeapStatistics } from 'node:v8'
 import type { Clock, Timer, Timers } from '@millrace/base'
 import { EventQueue, type Queued } from '@millrace/sim-world'
 
-/** Asking the kernel takes longer than most callbacks, so the CPU clock is interpolated for this long. */
+/** How long the CPU clock is interpolated between readings, because reading it takes longer than most callbacks. */
 const INTERPOLATED_US = 100
-/** As in the timers of a real node. */
+/** The same limit as in a real node's timers. */
 const ROUNDS_PER_TURN = 16
-/** More than a collection of the young generation frees, if that has the size that it has in a node. */
+/**
+ * A heap drop of this size indicates a full collection, because a node's young generation is too small to free that
+ * much.
+ */
 const FULL_COLLECTION_BYTES = 4 * 1024 * 1024
 const HEAP_CHECK_MS = 1
-/** A shorter collection cannot cause a failover, and is charged to the callback in which it happens. */
+/** Garbage collections shorter than this cannot cause a failover, so they are charged to the running callback. */
 const LONG_COLLECTION_US = 500_000
 const START_MS = Date.UTC(2026, 0, 1)
 
@@ -21,7 +25,7 @@ let readUs = 0
 export function cpuUs(): number {
   const sinceUs = performance.now() * 1000 - readAtUs
   if (sinceUs < INTERPOLATED_US) return readUs + sinceUs
-  // Linux updates the time of a thread at its scheduler's ticks, and when it is asked for the time of the process.
+  // Force an update: Linux refreshes a thread's CPU time only on scheduler ticks or when the process's time is read.
   process.cpuUsage()
   const { user, system } = process.threadCpuUsage()
   readAtUs = performance.now() * 1000
@@ -32,8 +36,11 @@ let heapAtMs = Number.NEGATIVE_INFINITY
 let heapBytes = 0
 
 /**
- * Whether a full garbage collection has ended since the last call. All nodes share one heap, so it is longer than in a real node.
- * A `GCProfiler` for each callback would tell more, but one that was stopped slows down every collection until it is garbage itself.
+ * Whether a full garbage collection has finished since the last call. These take longer than in a real node, because
+ * all nodes share one heap.
+ *
+ * A `GCProfiler` per callback would give more detail, but a stopped profiler slows every collection until it is itself
+ * collected.
  */
 function hasCollected(): boolean {
   if (performance.now() - heapAtMs < HEAP_CHECK_MS) return false
@@ -46,7 +53,7 @@ function hasCollected(): boolean {
 export interface Timing {
   /** The CPU time of a callback. */
   readonly us: number
-  /** The same, but 0 if it included a full garbage collection. */
+  /** The callback's CPU time, or 0 if it included a full garbage collection. */
   readonly workUs: number
 }
 
@@ -58,7 +65,7 @@ export function measure(run: () => void): Timing {
   return { us, workUs: hasCollected() ? 0 : us }
 }
 
-/** The longest of all callbacks, and of those without a full garbage collection. */
+/** Returns the longest callback time, both with and without callbacks that included a full garbage collection. */
 export function longestOf(callbacks: readonly Timing[]): Timing {
   return {
     us: Math.max(0, ...callbacks.map(({ us }) => us)),
@@ -72,19 +79,22 @@ interface Event extends Queued {
 }
 
 export class Simulation {
-  /** False: callbacks take no time, so a run is repeatable. */
+  /** Whether callbacks consume virtual time. If false, a run is deterministic. */
   isCharging = false
-  /** Is told of a long full collection of the shared heap, for which the running callback was not charged. */
+  /** Called after a long garbage collection of the shared heap, which is not charged to the running callback. */
   collected: (us: number) => void = () => {}
   #collectionUs = 0
   #queue = new EventQueue<Event>()
   #order = 0
   #eventUs = 0
-  /** The CPU clock at which the running callback would have begun, had it used only what it is charged for. */
+  /**
+   * The CPU clock at the start of the running callback, adjusted for time that was added to or exempted from its
+   * charge.
+   */
   #beganUs: number | null = null
   #chargedUs = 0
 
-  /** Advances within a callback. */
+  /** The current virtual time, which also advances during a callback. */
   get nowUs(): number {
     const moreUs = this.#beganUs === null ? 0 : cpuUs() - this.#beganUs - this.#chargedUs
     if (moreUs > LONG_COLLECTION_US && hasCollected()) {
@@ -142,9 +152,9 @@ export class Simulation {
 export class Usage {
   cpuUs = 0
   longestUs = 0
-  /** Of the callbacks without a full garbage collection. */
+  /** The duration of the longest callback without a full garbage collection. */
   longestWorkUs = 0
-  /** The beginning of the source text of the callback with the most work. */
+  /** The start of the longest callback's source text, to identify it. */
   longest = ''
   sentBytes = 0
 
@@ -197,19 +207,19 @@ export class Process implements Timers, Clock {
     this.#wake()
   }
 
-  /** Input that arrives at this time. */
+  /** Schedules an input event at this time. */
   at(atUs: number, run: () => void): Timer {
     return this.#simulation.at(atUs, () => this.post(run), this)
   }
 
-  /** Input for the next turn. */
+  /** Queues an input event for the next event loop turn. */
   post(run: () => void): void {
     if (!this.isAlive) return
     this.#input.push(run)
     this.#wake()
   }
 
-  /** The process runs nothing for this long, as in a garbage collection. */
+  /** Pauses the process, as a garbage collection would. */
   pause(us: number): void {
     this.#busyUntilUs = Math.max(this.#busyUntilUs, this.#simulation.nowUs) + us
   }

@@ -1,4 +1,4 @@
-// A broker without logs and clients. Its session with the controller, with all timeouts and retries, is the production class.
+// A broker without logs or clients. It uses the production controller session, with its real timeouts and retries.
 import { type Address, randomUuid, type Uuid } from '@millrace/base'
 import type { AlterPartitionItem, ControllerFrame, Heartbeat, Hello, Register } from '@millrace/rpc'
 import { SeededRandom } from '@millrace/runtime'
@@ -10,7 +10,7 @@ import { createWorld } from './world.ts'
 
 export const RACKS = 3
 export const SESSION_TIMEOUT_MS = 9000
-// As in a real broker.
+// The same intervals as in a real broker.
 const HEARTBEAT_MS = 2000
 const STOPPING_HEARTBEAT_MS = 100
 const ALTER_AGAIN_US = 100_000
@@ -23,7 +23,7 @@ export interface StubDeps {
   readonly controllers: readonly { readonly id: number; readonly address: Address }[]
   readonly shared: SharedImage
   readonly expansions: IsrExpansions
-  /** A broker has applied this entry. */
+  /** Called when a broker has applied this entry. */
   applied(index: number): void
 }
 
@@ -41,7 +41,7 @@ export class StubBroker {
   readonly #random: SeededRandom
   #session: InstanceType<Product['ControllerSession']> | null = null
   #stamp = 0
-  /** Metadata that was received: what applying it costs, and the index afterwards. */
+  /** Metadata waiting to be applied: the CPU cost of each piece, and the resulting index. */
   #backlog: { readonly us: number; readonly index: number | null }[] = []
   #altering: readonly AlterPartitionItem[] = []
   readonly #forwarded = new Map<number, (reply: Frame<'forwardReply'> | null) => void>()
@@ -64,7 +64,7 @@ export class StubBroker {
     return this.state !== 'stopped' && !this.host.isCut
   }
 
-  /** Its metadata has its own registration, so it leads what the metadata says. */
+  /** Whether the broker is reachable and has applied its own registration, so that it serves its partitions. */
   get isServing(): boolean {
     return this.isReachable && this.epoch !== -1 && this.image.index >= this.epoch
   }
@@ -81,7 +81,7 @@ export class StubBroker {
     return this.#altering.length > 0
   }
 
-  /** A new process has no metadata. */
+  /** Starts a new process, which has no metadata yet. */
   start(): void {
     const { host } = this
     const { product, controllers } = this.#deps
@@ -108,33 +108,36 @@ export class StubBroker {
     this.lost()
   }
 
-  /** A controlled shutdown. */
+  /** Begins a controlled shutdown. */
   stop(): void {
     this.state = 'stopping'
     this.#session?.heartbeatSoon()
   }
 
-  /** Reports a new directory stamp, as a broker under writes does once a minute. */
+  /** Reports a new directory generation, as a broker that is receiving writes does once a minute. */
   stamp(): void {
     this.#stamp++
     this.beat()
   }
 
-  /** A stub has nothing that expires. */
+  /** Ignores clock reports, because nothing in a stub expires. */
   clocksReported(): void {}
 
   beat(): void {
     this.#session?.heartbeatSoon()
   }
 
-  /** `done` gets the response once this broker has applied the decision, or null if the session ends. */
+  /**
+   * Forwards a request to the controller. `done` receives the response once this broker has applied the change, or null
+   * if the session ends.
+   */
   forward(request: { apiKey: number; apiVersion: number; body: Uint8Array }, done: (body: Uint8Array | null) => void) {
     const requestId = ++this.#requests
     if (!this.#session?.send({ kind: 'forward', requestId, clientId: '', principal: '', ...request })) return done(null)
     this.#forwarded.set(requestId, (reply) => done(reply?.error === 0 ? reply.body : null))
   }
 
-  // What the session sends.
+  // The data that the controller session sends.
 
   hello(): Hello {
     const { Hello, PROTOCOL_VERSION: version } = this.#deps.product
@@ -176,7 +179,7 @@ export class StubBroker {
     return this.state === 'stopping' ? STOPPING_HEARTBEAT_MS : HEARTBEAT_MS
   }
 
-  // What the session reports.
+  // Callbacks from the controller session.
 
   registered({ brokerEpoch }: Frame<'registered'>): null {
     this.epoch = brokerEpoch
@@ -208,7 +211,7 @@ export class StubBroker {
   }
 
   mayShutDown(): void {
-    // It first answers its clients. The next heartbeat asks again.
+    // Shut down only when no forwarded request is pending. Otherwise the next heartbeat asks again.
     if (this.#forwarded.size === 0) this.#deps.network.simulation.at(0, () => this.state === 'stopping' && this.kill())
   }
 
@@ -232,7 +235,7 @@ export class StubBroker {
     if (this.#backlog.push({ us, index }) === 1) this.host.process.post(() => this.#applyNext())
   }
 
-  /** One piece in each turn. */
+  /** Applies one piece of the backlog per event loop turn. */
   #applyNext(): void {
     const { us, index } = this.#backlog.shift() ?? { us: 0, index: null }
     this.#deps.network.simulation.charge(us)
@@ -260,7 +263,7 @@ export class StubBroker {
     }
   }
 
-  /** A leader knows only what it has applied, so one that is behind waits. */
+  /** Requests ISR expansions. A broker whose metadata is behind waits, because it would not know about them yet. */
   #expandIsrs(): void {
     const { expansions, network } = this.#deps
     if (this.isAltering || !this.isServing || this.#backlog.length > 0 || !expansions.has(this.id)) return

@@ -4,12 +4,12 @@ import { SeededRandom } from '@millrace/runtime'
 import { RACKS, type StubBroker } from './stub-broker.ts'
 
 const RECORDS_PER_ENTRY = 2000
-/** The commits that `--before` measures can have these names for two fields. */
+/** The old names of two fields, for the earlier versions that `--before` measures. */
 const FORMER_FIELDS = { lineEpoch: 0, suspectEpoch: 0 }
 
 /**
- * The entries that create the topics of a cluster, the same for every commit. The brokers lead in turn, and each follower is a random broker
- * of another rack.
+ * Generates the metadata entries that create a cluster's topics, identically for every measured version. Leaders are
+ * assigned round-robin, and each follower is a random broker in another rack.
  */
 export function* topicEntries(
   brokers: readonly StubBroker[],

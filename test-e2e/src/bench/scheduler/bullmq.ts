@@ -30,7 +30,7 @@ interface BullMq {
   ) => { close(force: boolean): Promise<void> }
 }
 
-/** One Redis without a replica that syncs every write, and one worker in this process. */
+/** Starts a single Redis server that syncs every write, and one BullMQ worker in this process. */
 export async function startBullMq(): Promise<DelayingSystem> {
   const { Queue, Worker } = await loadBullMq()
   const bin = join(await ensureInstalled('redis-server'), 'bin')

@@ -6,7 +6,7 @@ const FILL_CHUNK = 5_000
 const TICK_MS = 10
 /** The delay of the measured records. */
 const DELAY_MS = 2_000
-/** A system that is this far behind does not sustain the rate. */
+/** The time allowed for the remaining deliveries. A system that needs longer cannot sustain the rate. */
 const DRAIN_MS = 120_000
 
 /** Schedules records that are due in 1 to 30 days, so that they wait during the whole run. */
@@ -38,7 +38,7 @@ export interface Lateness {
   readonly medianMs: number
   readonly p99Ms: number
   readonly maxMs: number
-  /** These count the warm-up, too. */
+  /** The counts of early, missing and duplicate deliveries include the warm-up. */
   readonly early: number
   readonly missing: number
   readonly duplicates: number
@@ -46,7 +46,10 @@ export interface Lateness {
 
 let loads = 0
 
-/** Schedules records at a fixed rate. Each is timed from its due time until the consumer has it, so a slow send counts, too. */
+/**
+ * Schedules records at a fixed rate. Lateness runs from the due time until the consumer receives the record, so it
+ * includes slow sends.
+ */
 export async function measureLateness(
   system: DelayingSystem,
   { rate, warmUpSeconds, seconds, during }: Load,

@@ -7,15 +7,15 @@ export const PARTITIONS = [0, 1, 2]
 export const RECORD_BYTES = 1_000
 const RECORDS_PER_CALL = 1_000
 
-/** What the cluster has acknowledged. */
+/** A summary of the records that the cluster acknowledged. */
 export interface Filled {
   readonly topic: string
-  /** Of each partition. */
+  /** The number of records per partition. */
   readonly records: number
-  /** Of all values. */
+  /** The total size of all values. */
   readonly bytes: number
   readonly seconds: number
-  /** By partition. */
+  /** The digest of each partition. */
   readonly digests: readonly number[]
 }
 

@@ -13,7 +13,7 @@ const USAGE = `npm run e2e -- tiered [--bytes 5GB] [--local SIZE] [--cache 128Mi
 --local    what each broker retains of the topic; default: 200MB, or a tenth of --bytes if that is less
 --cache    each broker's cache on disk; a replay comes from the bucket only if this and the 64 MiB in memory are well below a third of --bytes
 --rate     the bytes that are written per second`
-/** `backup-cost` measures restore points. */
+/** Effectively disables restore points, which the `backup-cost` benchmark measures separately. */
 const NO_POINTS = 'backup.interval.ms=86400000'
 const { values, say } = program(USAGE, {
   bytes: '5GB',

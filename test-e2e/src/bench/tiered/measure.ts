@@ -86,7 +86,7 @@ async function showProgress(site: TieredCluster, plan: Plan): Promise<void> {
   plan.say(`  uploaded: ${uploaded}, local: ${sizeText(localBytesOf(site))}`)
 }
 
-/** The disk space of the topic's files, on the broker that has the most. */
+/** Returns the topic's largest disk usage on any broker. */
 function localBytesOf({ cluster }: TieredCluster): number {
   const sizes = cluster.nodes.map(({ data }) =>
     readdirSync(data)
@@ -97,7 +97,10 @@ function localBytesOf({ cluster }: TieredCluster): number {
   return Math.max(...sizes)
 }
 
-/** A broker counts a multipart upload once. The object's ETag has the number of parts, and one more request completes it. */
+/**
+ * Returns the upload traffic. Brokers count a multipart upload as one request, so this adds its parts (from the ETag)
+ * and the request that completes it.
+ */
 async function uploadsOf(site: TieredCluster): Promise<{ traffic: Traffic; deletes: number }> {
   const parts = (await site.bucket.list()).flatMap(({ etag }) => /-(\d+)/.exec(etag)?.[1] ?? [])
   const { requests, bytes } = await trafficOf(site, null)

@@ -6,7 +6,7 @@ import { crc32 } from 'node:zlib'
 import { createClient } from '@millrace/client'
 import { digestWith, type Filled, PARTITIONS } from './fill.ts'
 
-/** Detects a hang. */
+/** A generous timeout that only detects hangs. */
 const LIMITS = { timeout: 1_200_000, killSignal: 'SIGKILL' } as const
 
 interface Replay {
@@ -14,7 +14,7 @@ interface Replay {
   readonly digests: readonly number[]
 }
 
-/** A client with a slow startup calls `started` after it. */
+/** Replays a topic. A client that is slow to start calls `started` when it is ready. */
 type Reader = (bootstrap: string[], filled: Filled, started: () => void) => Promise<Replay>
 
 /** Each client reads from the beginning of the partitions up to the last record of `filled`. */

@@ -1,13 +1,13 @@
 import { sizeText, speedText } from '@millrace/base'
 import { markdownTable } from '../../harness/report/markdown-table.ts'
 
-/** Between the brokers and the bucket. */
+/** The traffic between the brokers and the bucket. */
 export interface Traffic {
   readonly requests: number
   readonly bytes: number
 }
 
-/** From the producer's call to the consumer, at the end of the log. */
+/** The end-to-end latency from a send to a consumer that is tailing the log. */
 export interface Latency {
   readonly records: number
   readonly medianMs: number
@@ -23,7 +23,7 @@ interface Transfer {
 export interface ReplayResult extends Transfer {
   readonly client: string
   readonly source: 'disk' | 'bucket'
-  /** Whether its digests are those of the acknowledged records. */
+  /** Whether the replayed records have the same digests as the acknowledged records. */
   readonly isEqual: boolean
   readonly latency: Latency
 }
@@ -39,7 +39,7 @@ const nameOf = ({ client, source }: ReplayResult): string => `${client} from the
 const speedOf = ({ bytes, seconds }: Transfer): number => bytes / seconds
 const msText = (ms: number): string => `${ms.toFixed(1)} ms`
 
-/** The tables of the manual. */
+/** Formats the results as the tables shown in the manual. */
 export function report({ written, idle, replays }: Results): string {
   const times = ({ medianMs, p99Ms, records }: Latency): string[] => [msText(medianMs), msText(p99Ms), String(records)]
   const perGb = ({ bytes, traffic }: Transfer): string[] => [

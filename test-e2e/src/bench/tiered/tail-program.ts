@@ -1,4 +1,5 @@
-// Writes to the end of a topic and reads there, in a thread that no replay blocks. It responds to `report` with the latencies since the last message.
+// Produces to a topic and tails it, on a separate thread that replays cannot block. Responds to `report` with the
+// latencies since the last message.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parentPort, workerData } from 'node:worker_threads'
 import { createClient } from '@millrace/client'
@@ -21,7 +22,10 @@ setInterval(() => {
   void producer.send({ topic, partition: sent++ % PARTITIONS.length, value })
 }, INTERVAL_MS)
 
-/** Waits for the records that were sent before, since they may be the slowest. */
+/**
+ * Reports the latencies after all records sent before `untilMs` have arrived, since the outstanding ones may be the
+ * slowest.
+ */
 async function report(untilMs: number): Promise<void> {
   while ((unread.values().next().value ?? Infinity) < untilMs) await sleep(INTERVAL_MS)
   parentPort?.postMessage(latencies.splice(0), [])

@@ -11,16 +11,16 @@ import { askProbe, sum } from './usage.ts'
 /** Nodes are slow to start on a busy machine. */
 const START_MS = 300_000
 
-/** Deleted topics leave the disk at once, and no client brings them back. */
+/** Settings that remove deleted topics from disk immediately, and keep clients from recreating them. */
 const LINES = ['log.segment.delete.delay.ms=100', 'auto.create.topics.enable=false']
-/** All nodes stop together, so none could hand over its partitions. */
+/** Controlled shutdown is disabled because all nodes stop together, so no node could take over partitions. */
 const KAFKA_LINES = ['log.initial.task.delay.ms=100', 'controlled.shutdown.enable=false']
 
 /** The processes of one system, in one deployment at a time. */
 export class ClusterNodes {
   readonly system: SystemName
   readonly processes: ProcessCluster
-  /** Null until a deployment has started. */
+  /** The current deployment, or null if none has started. */
   deployment: Deployment | null = null
   private readonly settings: Readonly<Record<Deployment, DeploymentSettings | undefined>>
   private readonly baseConfigs: readonly string[]
@@ -78,7 +78,7 @@ export class ClusterNodes {
     this.deployment = deployment
   }
 
-  /** Starts the nodes that do not run. */
+  /** Starts the nodes that are not running. */
   async start(): Promise<void> {
     const stopped = this.processes.nodes.filter(({ running }) => !running)
     if (stopped.length === 0) return

@@ -20,24 +20,26 @@ import { isCold, isComparable, isResting, nameOf, type Outcome, type Result, typ
 import { sum } from './usage.ts'
 import { warmUpMixed } from './warm-up.ts'
 
-/** The shares of the time for warm-ups that a cluster may spend on all loads together. */
+/** The fraction of the warm-up budget that a cluster may spend running all loads at once. */
 const KAFKA_MIXED_SHARE = 0.35
 const NODE_MIXED_SHARE = 0.15
 const MAX_RETRY_MS = 10_000
 const MAX_NODE_MIXED_MS = 60_000
-/** A system that fails this many loads in a row is skipped, because its timeouts would take the time of the others. */
+/** A system is skipped after this many consecutive failed loads, so that its timeouts do not use up the run's time. */
 const MAX_FAILED_LOADS = 3
 
 export interface Limits {
-  /** For all loads together, beyond the one window that each cluster always gets. */
+  /** The total warm-up budget for all loads, in addition to the one warm-up window that each cluster always gets. */
   readonly warmUpSeconds: number
-  /** When the run has to be over, by `performance.now()`. It shortens the warm-ups, and then leaves out rounds. */
+  /**
+   * The run's deadline, by `performance.now()`. To meet it, warm-ups are shortened first and then rounds are skipped.
+   */
   readonly endMs: number
 }
 
 export interface Listener {
   readonly say: (text: string) => void
-  /** Called whenever `results` has more. */
+  /** Called whenever new results are available. */
   save(): void
 }
 
@@ -51,7 +53,10 @@ interface Player extends Contender {
   readonly outcome: Outcome
 }
 
-/** One deployment: all systems start, take turns in each load, and lose leaders. What fails is noted in its result, and the rest goes on. */
+/**
+ * Compares the systems in one deployment: starts them, runs each load on each in turn, and kills leaders. A failure is
+ * recorded in the result and does not stop the run.
+ */
 export class Comparison {
   readonly results: readonly Result[]
   private readonly plan: Plan
@@ -84,7 +89,7 @@ export class Comparison {
   async run({ warmUpSeconds, endMs }: Limits): Promise<void> {
     const { plan } = this
     if (plan.deployment === 'production') await this.attempt({}, 'measuring the link', () => this.measureLink())
-    // Kafka starts last, because it goes on compiling when it is ready.
+    // Start Kafka last, because its JIT compilers keep using CPU after it is ready.
     for (const result of this.results.toReversed()) await this.attempt(result, nameOf(result), () => this.start(result))
     const loads = plan.loads.toSorted((a, b) => rank(a) - rank(b))
     const needsMs = (from: number): number => sum(loads.slice(from).map((load) => loadSeconds(load, plan) * 1_000))
@@ -95,7 +100,7 @@ export class Comparison {
     warmUpMs -= await this.warmUpAll(spareMs(0))
     for (const [at, load] of loads.entries()) {
       if (load.partitions > FEW_PARTITIONS) warmUpMs -= await this.repeatCold(spareMs(at) / 2)
-      // A load may take the spare time of the later ones, but they keep their share of what is needed.
+      // Reserve the time that later loads need, scaled down if time is short. This load may use the rest.
       const laterMs = needsMs(at + 1) * Math.min(1, leftMs() / needsMs(at))
       warmUpMs -= await this.compare(load, spareMs(at) / (loads.length - at), performance.now() + leftMs() - laterMs)
     }
@@ -118,7 +123,7 @@ export class Comparison {
     this.listener.say(`${nameOf(result)} is ready`)
   }
 
-  /** Returns the time that it has used of `spareMs`. */
+  /** Warms up the clusters with all loads at once, and returns how much of `spareMs` it used. */
   private async warmUpAll(spareMs: number): Promise<number> {
     const begunMs = performance.now()
     for (const cluster of new Set(this.contenders.map((contender) => contender.cluster))) {
@@ -130,7 +135,7 @@ export class Comparison {
     return performance.now() - begunMs
   }
 
-  /** Returns the time that it has used of `warmUpMs`. */
+  /** Runs one load on all systems, and returns how much of `warmUpMs` it used. */
   private async compare(load: Load, warmUpMs: number, endMs: number): Promise<number> {
     const { plan } = this
     const players = this.contenders
@@ -151,7 +156,7 @@ export class Comparison {
       for (const player of due) await this.turn(player, () => this.time(player))
       roundMs = performance.now() - begunMs
     }
-    // While its clients are connected, another window of a cold Kafka is cheap.
+    // If Kafka was not warm yet, measure it again now, which is cheap while its clients are still connected.
     const retryEndMs = Math.min(endMs, performance.now() + Math.min(warmUpMs, MAX_RETRY_MS))
     for (const player of load.isRamp ? [] : players)
       while (needsRepeat(player) && performance.now() < retryEndMs) await this.turn(player, () => this.time(player))
@@ -162,7 +167,10 @@ export class Comparison {
     return usedMs
   }
 
-  /** Each cluster runs windows until its JIT compilers are idle. Returns the time that this took after the first window of each. */
+  /**
+   * Runs the load on each cluster until its JIT compilers are idle. Returns the time spent beyond each cluster's first
+   * window.
+   */
   private async warmUp(players: readonly Player[], mostMs: number): Promise<number> {
     const cold = new Set(players.filter((one) => one === players.find(({ cluster }) => cluster === one.cluster)))
     const play = async (player: Player, seconds: number): Promise<void> => {
@@ -173,7 +181,8 @@ export class Comparison {
       })
       if (player.outcome.failure !== undefined) cold.delete(player)
     }
-    // Creating topics and connecting is mostly waiting, so the clusters do it together. What fails here is tried again in its turn.
+    // Prepare all clusters in parallel, since that is mostly waiting. A cluster that fails here retries before it is
+    // measured.
     const connect = ({ cluster, load, result }: Player): Promise<void> =>
       cluster.prepareWindow(load, result.flush).catch((error: unknown) => {
         this.listener.say(`${load.name}, ${nameOf(result)} connects again after ${String(error)}`)
@@ -182,11 +191,11 @@ export class Comparison {
     await Promise.allSettled([...cold].filter(({ outcome }) => outcome.failure === undefined).map(connect))
     for (const player of cold) await play(player, shortSeconds(this.plan))
     const begunMs = performance.now()
-    // A JVM needs far longer than V8, so Kafka gets every second window.
+    // The JVM warms up far more slowly than V8, so Kafka gets every second warm-up window.
     const kafka = [...cold].filter(({ result }) => result.system === 'Kafka')
     const others = [...cold].flatMap((player) => (kafka.includes(player) ? [] : [...kafka, player]))
     for (;;) {
-      // Only whole cycles run, so that two versions of Millrace get the same chance.
+      // Run only complete cycles, so that two versions of Millrace get equal warm-up.
       const cycle = (others.length > 0 ? others : kafka).filter((player) => cold.has(player))
       const usedMs = performance.now() - begunMs
       if (cycle.length === 0 || usedMs + (cycle.length * this.plan.seconds * 1_000) / 2 > mostMs) return usedMs
@@ -194,7 +203,7 @@ export class Comparison {
     }
   }
 
-  /** Repeats the loads in which Kafka has no warm window yet. Returns the time that it has used of `mostMs`. */
+  /** Repeats the loads that Kafka has not yet run while warm. Returns how much of `mostMs` it used. */
   private async repeatCold(mostMs: number): Promise<number> {
     const begunMs = performance.now()
     const endMs = begunMs + mostMs
@@ -236,7 +245,10 @@ export class Comparison {
     result.peakMegabytes = Math.max(result.peakMegabytes ?? 0, cluster.nodes.peakMegabytes)
   }
 
-  /** The steps follow each other without a `sync`, so the kernel writes back during them, as it does in production. */
+  /**
+   * Runs the rising-rate load. There is no `sync` between its steps, so kernel writeback overlaps them, as in
+   * production.
+   */
   private async ramp(player: Player): Promise<void> {
     const { cluster, outcome, result } = player
     const offer = async (rate: number): Promise<Window> => {
@@ -259,7 +271,7 @@ export class Comparison {
     await this.turn(player, () => player.cluster.profile(seconds, join(profiles, `${player.load.name}${suffix}`)))
   }
 
-  /** Gives the machine to one player, unless it has failed in this load. */
+  /** Runs `work` for one system alone, unless that system has already failed this load. */
   private async turn(player: Player, work: () => Promise<void>): Promise<void> {
     const { cluster, load, result, outcome } = player
     if (outcome.failure !== undefined) return
@@ -268,7 +280,7 @@ export class Comparison {
       await work()
       await cluster.closeIfFull()
     })
-    // Clients that still retry would disturb the others.
+    // Close a failed system's clients, whose retries would disturb the other measurements.
     if (outcome.failure !== undefined) await this.close(player)
   }
 
@@ -287,7 +299,7 @@ export class Comparison {
         })
         this.listener.save()
       }
-      // A Kafka that has come with warm JVMs has no start time yet.
+      // If Kafka reused warm JVMs, its start time has not been measured yet.
       if (result.failoversMs.length > 0 && result.startMs === undefined)
         await this.attempt(result, `${nameOf(result)}, start`, async () => {
           result.startMs = await cluster.nodes.deploy(this.plan.deployment)
@@ -317,7 +329,10 @@ function enter(contender: Contender, load: Load): Player {
   return { ...contender, load, outcome }
 }
 
-/** Long windows are expensive to repeat, so they run when the nodes are warm. Many partitions come last, because their deletion keeps the disk busy. */
+/**
+ * Determines the order of the loads. Long loads are expensive to repeat, so they run once the nodes are warm. Loads
+ * with many partitions run last, because deleting them keeps the disk busy.
+ */
 function rank(load: Load): number {
   if (load.partitions > FEW_PARTITIONS) return 3
   return load.isRamp ? 2 : Number(isByteBound(load))

@@ -15,7 +15,7 @@ const LOGIN_MODULE = 'org.apache.kafka.common.security.plain.PlainLoginModule re
 export interface DeploymentSettings {
   /** For each node, lines that override those of its server.properties. */
   readonly nodes: readonly (readonly string[])[]
-  /** For the Java clients. */
+  /** The settings for the Java clients. */
   readonly client: Fields
 }
 
@@ -23,7 +23,10 @@ export function plainSettings({ bootstrap }: ProcessCluster): DeploymentSettings
   return { nodes: [], client: { 'bootstrap.servers': bootstrap.join() } }
 }
 
-/** TLS and SASL for clients, mutual TLS over the link between nodes, and racks. The plaintext listener remains for the harness. */
+/**
+ * Returns settings with TLS and SASL for clients, mutual TLS between nodes, and racks. The harness keeps a plaintext
+ * listener.
+ */
 export async function productionSettings(
   system: SystemName,
   { nodes, directory }: ProcessCluster,
@@ -59,7 +62,7 @@ export async function productionSettings(
           `PLAINTEXT://${NEAR_HOST}:${port}`,
           `CLIENTS://${NEAR_HOST}:${clientPorts[at]}`,
           `CONTROLLER://${peerHost}:${peerPort}`,
-          // Millrace replicates over the controller listener.
+          // Only Kafka needs a replication listener. Millrace replicates over the controller listener.
           ...(system === 'Kafka' ? [`REPLICATION://${peerHost}:${replicationPorts[at]}`] : []),
         ].join()
       const addresses = [`listeners=${listeners(link.bindHost)}`, `advertised.listeners=${listeners(FAR_HOST)}`]

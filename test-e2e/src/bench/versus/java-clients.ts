@@ -10,20 +10,20 @@ import { SHORT_JVM } from '../../harness/cluster/node-program.ts'
 const SOURCES = ['Clients.java', 'DelayProxy.java', 'Driver.java', 'ProbedKafka.java', 'Workers.java'].map((name) =>
   join(import.meta.dirname, name),
 )
-/** A JVM that does not even report a timeout for this time is killed. */
+/** How long after a command's timeout an unresponsive JVM is killed. */
 const GRACE_MS = 20_000
 const KEPT_ERROR_CHARACTERS = 500
 
-/** What the clients have seen in one window. */
+/** The clients' results for one measurement window. */
 export interface WindowResult {
-  /** Records, transactions, commits or jobs. */
+  /** The number of completed records, transactions, commits or jobs. */
   readonly done: number
   readonly seconds: number
-  /** Of all kinds, by the clients' metric `request-total`. */
+  /** The total number of requests, from the clients' `request-total` metric. */
   readonly requests: number
   /** The bytes of the values, before compression. */
   readonly producedBytes: number
-  /** 0 for a load without latencies. */
+  /** The median latency, or 0 if the load measures no latencies. */
   readonly medianMs: number
   readonly p99Ms: number
 }
@@ -54,7 +54,7 @@ export async function classPath(libs: string): Promise<string> {
 
 interface Jvm {
   readonly child: ChildProcessWithoutNullStreams
-  /** The commands that wait for their answer, by ID. They get null if the JVM exits. */
+  /** The callbacks of the pending commands, by ID. They receive null if the JVM exits. */
   readonly pending: Map<string, (answer: string | null) => void>
 }
 
@@ -92,7 +92,7 @@ export class JavaClients {
   }
 
   private start(): Jvm {
-    // Standard output is for responses only.
+    // Keep logs off standard output, which carries the responses.
     const quiet = ['-Dlog4j2.level=OFF', '-Xlog:disable', '-XX:+DisplayVMOutputToStderr']
     const memory = ['-Xms1g', '-Xmx1g', '-XX:+UseParallelGC', '-XX:+ExitOnOutOfMemoryError']
     const child = spawn('java', [...quiet, ...memory, '-cp', this.classes, 'Driver'])

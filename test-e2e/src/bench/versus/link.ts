@@ -1,4 +1,4 @@
-// The distance between the nodes: all traffic to and from one loopback address is delayed, by netem or by a proxy.
+// Simulates network latency between nodes by delaying all traffic of one loopback address, with netem or a proxy.
 import { type ChildProcessByStdio, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
@@ -14,16 +14,16 @@ export const NEAR_HOST = '127.0.0.1'
 export const FAR_HOST = '127.0.0.2'
 
 const ONE_WAY_MICROSECONDS = 500
-/** What the proxy's wake-ups and system calls add to its delay. */
+/** The latency that the proxy's own wake-ups and system calls add. */
 const PROXY_MICROSECONDS = 200
-/** A network does not wait for a core. */
+/** The proxy runs at a higher priority, because a real network never waits for a CPU. */
 const PROXY_PRIORITY = 10
 const IDLE_PINGS = 300
 const PING_INTERVAL_MS = 200
 const PING_TIMEOUT_MS = 30_000
 const IN_NAMESPACE = 'VERSUS_NETEM'
 
-/** Packets that match no filter bypass the class. */
+/** The commands that delay traffic to and from `FAR_HOST`. Other packets are unaffected. */
 const NETEM = [
   'ip link set lo up',
   'tc qdisc add dev lo root handle 1: htb',
@@ -35,8 +35,8 @@ const NETEM = [
 ].join(' && ')
 
 /**
- * Starts this program again in a new network namespace with netem. Returns only if it already runs there, or if the machine cannot do that. `tc` runs
- * nowhere but under `unshare`, so it never sees the machine's interfaces.
+ * Restarts this program in a new network namespace with netem. Returns only if it is already in one, or if that is not
+ * possible. `tc` runs only under `unshare`, so it never touches the machine's real interfaces.
  */
 export function restartWithNetem(): void {
   if (IN_NAMESPACE in process.env) return
@@ -47,7 +47,10 @@ export function restartWithNetem(): void {
   process.execve?.('/usr/bin/env', ['env', ...unshare, ...self], { ...process.env, [IN_NAMESPACE]: '1' })
 }
 
-/** A server that listens on `bindHost` is a round trip of 1 ms away at `FAR_HOST`, once its port is forwarded. */
+/**
+ * A link with a 1 ms round trip. A server that listens on `bindHost` is reachable through it at `FAR_HOST`, once its
+ * port is forwarded.
+ */
 export class Link {
   readonly bindHost: string = FAR_HOST
   private readonly proxy: ChildProcessByStdio<Writable, Readable, null> | undefined

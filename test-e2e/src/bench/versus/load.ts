@@ -1,4 +1,4 @@
-// Apache Kafka's own performance tools as clients, the same for every system.
+// Generates load with Apache Kafka's performance tools, so that every system has the same clients.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 
@@ -27,7 +27,7 @@ export interface ProduceOptions {
 export async function produce(target: Target, options: ProduceOptions): Promise<Produced> {
   const { topic, records, recordBytes, rate } = options
   const amount = ['--num-records', `${records}`, '--record-size', `${recordBytes}`, '--throughput', `${rate ?? -1}`]
-  // A client that sends at a given rate does not wait for more records.
+  // At a fixed rate, send each record immediately instead of lingering.
   const settings = ['acks=all', ...(rate === null ? [] : ['linger.ms=0'])]
   const out = await java('ProducerPerformance', target, [
     '--topic',

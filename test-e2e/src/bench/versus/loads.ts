@@ -3,9 +3,9 @@
 export interface Load {
   readonly name: string
   readonly title: string
-  /** What each writer does again and again. `Clients.step` has the code, and `Workers` that of `work`. */
+  /** The operation that each writer repeats. It is implemented in `Clients.step`, or in `Workers` for `work`. */
   readonly step: 'send' | 'send-and-wait' | 'transaction' | 'commit' | 'read-backlog' | 'work'
-  /** What speed and CPU time are given for. */
+  /** The unit in which throughput and CPU time are reported. */
   readonly unit: 'record' | 'transaction' | 'commit' | 'job'
   readonly partitions: number
   /** The number of partitions in a second topic, which no client uses. */
@@ -14,9 +14,12 @@ export interface Load {
   readonly recordBytes: number
   /** Records per second of all writers together; 0 for as many as possible. */
   readonly rate: number
-  /** Whether the rate rises as ramp.ts describes. `rate` is then that of the warm-up. */
+  /** Whether the rate rises in steps (see ramp.ts). If so, `rate` applies only to the warm-up. */
   readonly isRamp: boolean
-  /** Consumers that each read all records as they arrive. With readers, a latency ends at the reader; without, at the acknowledgement. */
+  /**
+   * The number of consumers that each read all records. If there are any, latency is measured to the consumer;
+   * otherwise to the acknowledgement.
+   */
   readonly readers: number
   /** Settings of the producers that differ from their defaults. */
   readonly producer: Readonly<Record<string, string>>
@@ -97,7 +100,10 @@ export const LOADS: readonly Load[] = [
   },
 ]
 
-/** Whether a load writes as many bytes as it can. The page cache would absorb a short window of it. */
+/**
+ * Whether a load writes at full speed. Such a load needs a long window, because the page cache would absorb a short
+ * one.
+ */
 export function isByteBound({ step, rate }: Load): boolean {
   return step === 'send' && rate === 0
 }

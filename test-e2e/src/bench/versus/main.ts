@@ -45,7 +45,7 @@ For the latency beside other workloads on a cloud disk, see: npm run bench:versu
   --from FILE         measures nothing, and reports the results in this file
   --json              prints the results as JSON, and all else to standard error`
 
-// That comparison has options of its own, and exits when it is done.
+// The `neighbours` benchmark parses its own options, and exits when it is done.
 if (process.argv[2] === 'neighbours') {
   process.argv.splice(2, 1)
   await import('./neighbours/main.ts')
@@ -76,7 +76,7 @@ const { values, say, whole } = program(USAGE, {
   json: false,
 })
 
-/** Those of `all` that an option names, in the order of `all`. */
+/** Returns the items of `all` that a command line option selects, in their original order. */
 function chosen<T>(
   option: 'loads' | 'systems' | 'flush' | 'deployments',
   all: readonly T[],
@@ -130,7 +130,7 @@ function progress(text: string): void {
 
 async function prepareTools(plans: readonly Plan[]): Promise<Tools> {
   const before = values.before === undefined ? undefined : resolveCommit(values.before)
-  // Downloads come first: the namespace has no network.
+  // Download before entering the network namespace, which has no outside access.
   const libs = kafkaLibs(values.kafka)
   if (before !== undefined) await releasedMain(before)
   const needsLink = plans.some(({ deployment }) => deployment === 'production')
@@ -148,7 +148,7 @@ async function prepareTools(plans: readonly Plan[]): Promise<Tools> {
   }
 }
 
-/** Returns the time at which the file appeared. */
+/** Warms up until `file` exists, and returns the time at which it appeared. */
 async function warmUpAndWait(file: string, [first, ...later]: readonly Plan[], clusters: Clusters): Promise<number> {
   const appeared = waitForFile(file)
   if (first?.systems.includes('Kafka') === true) {
@@ -204,7 +204,7 @@ async function measure(): Promise<readonly Result[]> {
   return results
 }
 
-/** Returns whether nothing has failed. */
+/** Returns true if every measurement succeeded. */
 async function main(): Promise<boolean> {
   const results =
     values.from === undefined ? await measure() : (JSON.parse(readFileSync(values.from, 'utf8')) as Result[])

@@ -11,7 +11,7 @@ import { type Counts, nameOf, type Window } from './results.ts'
 import type { Deployment, Flush, Setup, Sources, SystemName } from './systems.ts'
 import { deviceBytes, JAVA_COMPILER, meter, prioritize, sum, syncDisks, type Usage, withSystemCalls } from './usage.ts'
 
-/** A topic that has taken this many bytes is replaced before the next window. This bounds the use of the disk. */
+/** To limit disk use, a topic that has received this many bytes is replaced before the next measurement. */
 const MAX_TOPIC_BYTES = 1e9
 // Timeouts.
 const COMMAND_MS = 60_000
@@ -32,21 +32,21 @@ interface Topic {
 
 export interface Tools extends Sources {
   readonly java: JavaClients
-  /** Only the production deployment needs it. */
+  /** The delayed link between nodes, which only the production deployment uses. */
   readonly link: Link | undefined
   readonly backlogRecords: number
 }
 
-/** The nodes of one system, which run during all loads, with the topics and clients of the current one. */
+/** One system's nodes, which run throughout all loads, plus the topics and clients of the current load. */
 export class MeasuredCluster {
   private static topics = 0
   readonly system: SystemName
   readonly nodes: ClusterNodes
   private readonly processes: ProcessCluster
   private readonly tools: Tools
-  /** Null if Kafka's topics may differ. */
+  /** The current flush mode, or null if Kafka's topics may have different modes. */
   private flush: Flush | null
-  /** Only `mix` opens more than one. */
+  /** The open topics. Only `mix` opens more than one. */
   private readonly topics: Topic[] = []
   private idlePartitions = 0
 
@@ -62,7 +62,7 @@ export class MeasuredCluster {
     return new MeasuredCluster(await ClusterNodes.prepare(system, setup, tools), setup.flush, tools)
   }
 
-  /** Changes to a deployment. Returns the time of the start, unless the processes were already running. */
+  /** Switches to a deployment. Returns the startup time, or undefined if the processes were already running. */
   async deploy(deployment: Deployment, say: (text: string) => void): Promise<number | undefined> {
     return this.nodes.deployment === deployment ? undefined : this.reset(deployment, say)
   }
@@ -86,17 +86,19 @@ export class MeasuredCluster {
     return this.processes.stop()
   }
 
-  /** Makes everything ready for a window of a load. Only Kafka can change `flush` while it runs: it is a setting of its topics. */
+  /**
+   * Prepares to measure a load. Only Kafka can change `flush` without a restart, because there it is a topic setting.
+   */
   async prepareWindow(load: Load, flush: Flush): Promise<void> {
     await this.use([load])
     this.nodes.throwIfCrashed()
     if (load.step === 'work') await this.refill(this.topic)
     if (flush !== this.flush) await this.setFlush(flush)
-    // What the system before has left in the page cache would slow the syncs of this one.
+    // Flush the previous system's dirty pages, which would slow down this system's fsyncs.
     await syncDisks()
   }
 
-  /** Runs the load. At full speed, the window lasts until its bytes are on the disk. */
+  /** Measures the load for one window. For full-speed loads, the window includes flushing the data to disk. */
   async window(seconds: number, rate = this.topic.load.rate): Promise<Window> {
     const used = meter(this.processes.nodes)
     const playing = this.play(seconds, this.topic, rate)
@@ -117,7 +119,10 @@ export class MeasuredCluster {
     return used()
   }
 
-  /** Shortens a warm-up: a JVM's compilers otherwise compete with dozens of its other threads. */
+  /**
+   * Raises the priority of the JVM's compiler threads during a warm-up, so that they do not compete with dozens of
+   * other threads.
+   */
   async favorCompilers<T>(warmUp: () => Promise<T>): Promise<T> {
     const set = (levels: number): void => {
       for (const node of this.processes.nodes) if (node.running) prioritize(node.pid, JAVA_COMPILER, levels)
@@ -126,7 +131,7 @@ export class MeasuredCluster {
     return warmUp().finally(() => set(0))
   }
 
-  /** Runs the load with counters that slow the nodes down, so the times of this window are not used. */
+  /** Runs the load to count system calls and allocations. Counting slows the nodes, so the timings are discarded. */
   async count(seconds: number): Promise<Counts> {
     const { nodes, directory } = this.processes
     await this.nodes.askAll('count')
@@ -166,7 +171,7 @@ export class MeasuredCluster {
     while (this.hasFilesOf(topic) && Date.now() < endMs) await sleep(100)
   }
 
-  /** Kills the leader of a partition, and returns how long its producer has no acknowledgement. */
+  /** Kills a partition's leader, and returns how long the producer goes without an acknowledgement. */
   async failover(): Promise<number> {
     const { bootstrap, nodes } = this.processes
     const topic = `failover-${++MeasuredCluster.topics}`
@@ -176,7 +181,7 @@ export class MeasuredCluster {
     await client.admin.createTopic({ name: topic, partitions: 1, replicationFactor: 3 })
     const described = async (): Promise<{ leader: number | null; isr: readonly number[] } | undefined> =>
       (await client.admin.describeTopic(topic)).partitions[0]
-    // A node that was killed before must be in sync.
+    // Wait until any previously killed node is back in the ISR.
     for (const endMs = Date.now() + COMMAND_MS; Date.now() < endMs; await sleep(200))
       if ((await described())?.isr.length === Math.min(3, nodes.length)) break
     const writer = await new KafkaJsWriter(bootstrap, topic).start()
@@ -218,7 +223,7 @@ export class MeasuredCluster {
   }
 
   private async open(load: Load): Promise<void> {
-    // A new topic does not sync.
+    // A new Kafka topic does not fsync, so the flush mode has to be applied again.
     if (this.system === 'Kafka' && this.flush === 'durable') this.flush = null
     const { name, producer, consumer, step, partitions, writers, recordBytes, readers } = load
     const topic = `${name}-${++MeasuredCluster.topics}`
@@ -264,7 +269,7 @@ export class MeasuredCluster {
   private run<T = void>(command: string, fields: Fields, timeoutMs = COMMAND_MS): Promise<T> {
     const all = { topic: '', ...prefixed('client', this.nodes.clientSettings), ...fields }
     return this.tools.java.run<T>(command, all, timeoutMs).catch((error: unknown) => {
-      // A node that has exited explains more than the timeout that its clients see.
+      // Report a crashed node instead, which is more informative than the clients' timeout.
       this.nodes.throwIfCrashed()
       throw error
     })
@@ -276,7 +281,7 @@ export class MeasuredCluster {
   }
 }
 
-/** The clusters of one size. They outlive a deployment, so that Kafka is warmed up only once. */
+/** The clusters with a given node count. They are reused across deployments, so that Kafka is warmed up only once. */
 export class Clusters {
   private readonly byName = new Map<string, MeasuredCluster>()
   private readonly tools: Tools
@@ -298,7 +303,7 @@ export class Clusters {
   }
 }
 
-/** Unlike `Promise.all`, it leaves nothing running when it throws. */
+/** Like `Promise.all`, but waits for all promises to settle before it throws. */
 async function completeAll(works: readonly Promise<unknown>[]): Promise<void> {
   await Promise.allSettled(works)
   await Promise.all(works)

@@ -9,10 +9,10 @@ export interface Plan {
   readonly systems: readonly SystemName[]
   readonly columns: readonly Column[]
   readonly loads: readonly Load[]
-  /** The length of a window. */
+  /** The length of a measurement window. */
   readonly seconds: number
   readonly rounds: number
-  /** The same for the loads that are bound by bytes. */
+  /** The length of a measurement window for loads that write at full speed. */
   readonly longSeconds: number
   readonly longRounds: number
   /** Whether each load gets a window that counts system calls and allocations. */
@@ -26,16 +26,16 @@ export interface Plan {
   readonly profiles: string | undefined
 }
 
-/** A system in one of its two ways to acknowledge. */
+/** A system combined with one of its two flush modes. */
 export interface Variant {
   readonly system: SystemName
   readonly flush: Flush
 }
 
-/** The length of the first window of a load and of the one that counts, at most. */
+/** The maximum length of a load's first warm-up window, and of the window that counts system calls. */
 const SHORT_SECONDS = 2
 
-// Seconds on two slow cores.
+// Estimated durations in seconds, on two slow cores.
 const START_SECONDS: Readonly<Record<SystemName, number>> = { Kafka: 20, before: 4, Millrace: 4 }
 const FAILOVER_SECONDS: Readonly<Record<SystemName, number>> = { Kafka: 40, before: 4, Millrace: 4 }
 const BETWEEN_WINDOWS_SECONDS = 0.3
@@ -58,12 +58,12 @@ export function listVariants({ systems, columns }: Pick<Plan, 'systems' | 'colum
   })
 }
 
-/** Whether an entrant is the one of its system in the first of the chosen columns. Only these are counted and killed. */
+/** Whether a variant belongs to the first selected comparison. Only those get system call counts and failover tests. */
 export function isFirst({ system, flush }: Variant, { columns: [first = COLUMNS[0]] }: Plan): boolean {
   return flush === first[system === 'Kafka' ? 'Kafka' : 'Millrace']
 }
 
-/** Reading is the same with and without syncs, so it is measured once. */
+/** Whether a variant runs a load. Reads do not depend on the flush mode, so they are measured only once per system. */
 export function plays(variant: Variant, load: Load, plan: Plan): boolean {
   return load.step !== 'read-backlog' || isFirst(variant, plan)
 }
@@ -83,7 +83,7 @@ export function splitByDeployment(plan: Omit<Plan, 'deployment'>, deployments: r
   }))
 }
 
-/** Kafka's two ways share a cluster. */
+/** Returns the variant whose cluster this one uses. Kafka's two flush modes share a cluster. */
 export function clusterOf({ system, flush }: Variant): Variant {
   return { system, flush: system === 'Kafka' ? 'page cache' : flush }
 }
@@ -92,7 +92,7 @@ export function failoversOf(variant: Variant, plan: Plan): number {
   return plan.nodes < 3 || !isFirst(variant, plan) ? 0 : plan.failovers
 }
 
-/** The estimated time of a load with the least warm-up, which is one short window for each cluster. */
+/** Estimates a load's duration with the minimum warm-up of one short window per cluster. */
 export function loadSeconds(load: Load, plan: Plan): number {
   const entrants = listVariants(plan).filter((variant) => plays(variant, load, plan))
   const clusters = new Set(entrants.map((variant) => JSON.stringify(clusterOf(variant)))).size
@@ -101,7 +101,7 @@ export function loadSeconds(load: Load, plan: Plan): number {
     sum(entrants.map((variant) => (load.isRamp ? RAMP_WINDOWS : roundsOf(variant, load, plan)))) +
     (plan.profiles === undefined ? 0 : 1)
   const filling = load.step === 'read-backlog' ? plan.backlogRecords / BACKLOG_RECORDS_PER_SECOND : 0
-  // These loads wait for the disk, and fill their topics, which are then replaced.
+  // Full-speed loads need extra time for disk writeback and for replacing their full topics.
   const between = BETWEEN_WINDOWS_SECONDS + (isByteBound(load) ? WRITEBACK_SECONDS : 0)
   return sum([
     clusters * (TOPIC_SECONDS + load.partitions * PARTITION_SECONDS + filling),
@@ -114,7 +114,7 @@ export function failoverSeconds(plan: Plan): number {
   return sum(listVariants(plan).map((variant) => failoversOf(variant, plan) * FAILOVER_SECONDS[variant.system]))
 }
 
-/** The estimated time of a run with the least warm-up. */
+/** Estimates a run's duration with the minimum warm-up. */
 export function minSeconds(plan: Plan): number {
   const starts = listVariants(plan).filter((variant) => variant.system !== 'Kafka' || isFirst(variant, plan))
   return sum([

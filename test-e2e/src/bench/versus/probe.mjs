@@ -1,5 +1,5 @@
-// Loaded into a node before its program (`node --import probe.mjs?socket=…&trace=…`). It does nothing until a command arrives at the Unix socket. It is JavaScript, so
-// that the node's memory does not include Node's TypeScript compiler.
+// Preloaded into a node with `node --import probe.mjs?socket=…&trace=…`. It does nothing until a command arrives on the
+// Unix socket. It is plain JavaScript, so that Node's TypeScript compiler does not add to the measured memory.
 import { rmSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { GCProfiler, getHeapStatistics, setFlagsFromString } from 'node:v8'
@@ -14,7 +14,10 @@ let usedAtStart
 let inspector
 
 const COMMANDS = {
-  /** Lets V8 report its compilations to the file `trace`. As options of the process these flags would make the compile cache useless at the start. */
+  /**
+   * Makes V8 log its compilations to the file `trace`. The flags are set at run time, because on the command line they
+   * would invalidate the compile cache.
+   */
   trace() {
     for (const flag of [
       '--redirect-code-traces',
@@ -24,13 +27,13 @@ const COMMANDS = {
       setFlagsFromString(flag)
   },
   count() {
-    // The trace would add system calls.
+    // Pause the compilation trace, which would add to the system call count.
     setFlagsFromString('--no-trace-opt')
     collections = new GCProfiler()
     collections.start()
     usedAtStart = getHeapStatistics().used_heap_size
   },
-  /** The bytes allocated since `count`: by how much the heap has grown, and what the collections have freed. */
+  /** Returns the bytes allocated since `count`: the heap's growth plus the bytes freed by garbage collection. */
   counted() {
     setFlagsFromString('--trace-opt')
     const grown = getHeapStatistics().used_heap_size - usedAtStart

@@ -3,15 +3,18 @@ import { isComparable, type Result, type Step, type Window } from './results.ts'
 
 export const LIMIT_MS = 100
 
-/** Low enough for three secured nodes on two cores. */
+/** The starting rate, which is low enough for three secured nodes on two cores. */
 const FIRST_RATE = 125
 const MIN_INCREASE = 2_000
 const GROWTH = 1.2
 const MAX_RATE = 5_000_000
-/** How many windows a step may take to get one that counts. */
+/** The maximum number of attempts to get a valid measurement at one rate. */
 const MAX_WINDOWS = 4
 
-/** Yields a step for each rate. One stall does not end the ramp: the limit has to be passed twice at the same rate. */
+/**
+ * Yields a result for each rate. The ramp ends when the latency limit is exceeded twice at the same rate, so a single
+ * stall does not end it.
+ */
 export async function* climb(
   offer: (rate: number) => Promise<Window>,
   isValid: (window: Window) => boolean,
@@ -21,7 +24,7 @@ export async function* climb(
     let last = await offer(rate)
     for (let windows = 1; ; windows++) {
       if (isValid(last)) valid.push(last)
-      // A rate that even a cold cluster keeps is not worth more than one repeat.
+      // If the cluster sustains the rate even while it is not warm, repeat the measurement at most once.
       const isKept = isWithinLimit(last) && (isValid(last) || windows > 1)
       if (isKept || valid.length === 2 || windows === MAX_WINDOWS) break
       last = await offer(rate)
@@ -45,7 +48,10 @@ export function rampSteps(result: Result | undefined): readonly Step[] {
   return result?.loads['ramp']?.steps ?? []
 }
 
-/** The highest rate within the limit. Null unless the ramp has ended with a step that counts: a cold Kafka may have given up too early. */
+/**
+ * Returns the highest rate within the latency limit. Returns null if the last step was not valid, because a cold Kafka
+ * may have hit the limit too early.
+ */
 export function highestRate(result: Result | undefined): number | null {
   const steps = rampSteps(result)
   const last = steps.at(-1)

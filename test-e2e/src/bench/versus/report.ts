@@ -30,19 +30,19 @@ export function tables(all: readonly Result[]): string {
     .join('\n\n')
 }
 
-/** A window in a line of progress. */
+/** Formats a measurement window for a progress line. */
 export function summary({ done, seconds, cpuMs, compilerMs, p99Ms }: Window): string {
   const speed = `${figure(done / seconds)} a second, ${figure((cpuMs * 1_000) / done)} µs of CPU each`
   return `${speed}, p99 ${figure(p99Ms)} ms, compiling ${percent(compilerMs / Math.max(1, cpuMs + compilerMs))}`
 }
 
-/** Two or three significant digits, and all of an integer. */
+/** Formats a number with two or three significant digits, always keeping the whole integer part. */
 export function figure(value: number): string {
   const digits = value === 0 || value >= 100 ? 0 : value >= 10 ? 1 : value >= 0.1 ? 2 : 3
   return value.toLocaleString('en-US', { minimumFractionDigits: digits, maximumFractionDigits: digits })
 }
 
-/** The loads that have rounds. */
+/** Returns the measured loads, excluding the ramp. */
 export function loadsOf(results: readonly Result[]): readonly Load[] {
   return LOADS.filter(({ name, isRamp }) => !isRamp && results.some(({ loads }) => name in loads))
 }
@@ -154,7 +154,7 @@ function versionedName(result: Result): string {
     : `${nameOf(result)} (\`${version.slice(0, 9)}\`)`
 }
 
-/** The names of codecs stay in lower case. */
+/** Capitalizes a title unless it starts with a codec name. */
 export function capitalize(title: string): string {
   return title.replace(/^(?!lz4|zstd)./, (first) => first.toUpperCase())
 }
@@ -189,7 +189,7 @@ function countCells({
   ]
 }
 
-/** A row for each load and each system that `cells` has something for. */
+/** Builds a table with a row per load and system, skipping those for which `cells` returns null. */
 function tableByLoad(head: Row, results: readonly Result[], cells: (result: Result, load: Load) => Row | null): string {
   const rows = loadsOf(results).flatMap((load) =>
     results
@@ -203,7 +203,7 @@ function tableByLoad(head: Row, results: readonly Result[], cells: (result: Resu
 }
 
 function others(size: string, results: readonly Result[]): string {
-  // Kafka's two ways share their nodes.
+  // List Kafka once, because its two flush modes share the same nodes.
   const kafka = results.find(({ system }) => system === 'Kafka')
   const rows = results
     .filter((result) => result.system !== 'Kafka' || result === kafka)

@@ -5,22 +5,22 @@ import type { Deployment, Flush, Setup, SystemName } from './systems.ts'
 
 /** JIT compilers are idle if they take at most this share of a system's CPU time. */
 const RESTING_SHARE = 0.05
-/** A system keeps the rate of a load if it reaches this share of it. */
+/** A system sustains a load if it reaches this fraction of the target rate. */
 const KEPT_SHARE = 0.97
 
-/** What delays the traffic between nodes, and the median round trip without a load. */
+/** The mechanism that delays traffic between nodes, and its median round trip when idle. */
 export interface LinkDelay {
   readonly kind: 'netem' | 'proxy'
   readonly roundTripMs: number
 }
 
-/** The link between the nodes during a window. */
+/** Measurements of the link between nodes during a window. */
 export interface LinkUsage {
   readonly roundTripMs: number
   readonly proxyCpuMs: number
 }
 
-/** One timed window. CPU times are those of `Usage`. */
+/** One measurement window. CPU times are defined as in `Usage`. */
 export interface Window extends WindowResult {
   readonly cpuMs: number
   readonly compilerMs: number
@@ -32,33 +32,33 @@ export interface Step extends Window {
   readonly rate: number
 }
 
-/** The sums of all nodes in one window. Null where the machine cannot count. */
+/** Counts for one window, summed over all nodes. A count is null if this machine cannot measure it. */
 export interface Counts extends Pick<WindowResult, 'done' | 'requests' | 'producedBytes'> {
   readonly systemCalls: number | null
   readonly contextSwitches: number
   readonly allocatedBytes: number
-  /** What the device has written meanwhile, for any process and for the file system itself. */
+  /** The bytes written to the block device, including those of other processes and the file system itself. */
   readonly diskBytes: number | null
 }
 
-/** One load on one system. */
+/** The results of one load on one system. */
 export interface Outcome {
   readonly rounds: Window[]
-  /** The ramp has these instead of rounds. */
+  /** The results per rate. The `ramp` load has these instead of `rounds`. */
   steps?: Step[]
   counts?: Counts
   failure?: string
 }
 
-/** All that was measured of one system in one setup. */
+/** All measurements of one system in one setup. */
 export interface Result extends Setup {
   readonly system: SystemName
-  /** Kafka's version, or the commit of `before`. */
+  /** Kafka's version, or the commit of the earlier Millrace version. */
   readonly version?: string | undefined
-  /** Plain if it is missing. */
+  /** The deployment, which defaults to `plain`. */
   readonly deployment?: Deployment
   link?: LinkDelay | undefined
-  /** By the name of the load. */
+  /** The outcomes, by load name. */
   readonly loads: Record<string, Outcome>
   readonly failoversMs: number[]
   startMs?: number | undefined
@@ -73,14 +73,14 @@ export interface Figures {
   /** Half the distance between the slowest and the fastest round, as a share of `perSecond`. */
   readonly spread: number
   readonly keepsRate: boolean
-  /** For each record, transaction or commit. */
+  /** The CPU time per record, transaction or commit. */
   readonly cpuMicroseconds: number
   readonly requestCpuMicroseconds: number
   readonly medianMs: number
   readonly p99Ms: number
   readonly compilerShare: number
   readonly rounds: number
-  /** Between nodes; 0 in the plain deployment. */
+  /** The round trip between nodes, or 0 in the plain deployment. */
   readonly roundTripMs: number
   /** The share of one core that the proxy between the nodes takes. */
   readonly proxyShare: number
@@ -93,23 +93,26 @@ export function isResting(window: Window): boolean {
   return compilerShare(window) <= RESTING_SHARE
 }
 
-/** A window of Kafka counts only if it was warm. Those of Millrace always count, with the time of its compilers. */
+/**
+ * Whether a window is a valid measurement. Kafka must have been warm. Millrace's windows are always valid, and include
+ * its JIT time.
+ */
 export function isComparable({ system }: Pick<Result, 'system'>, window: Window): boolean {
   return system !== 'Kafka' || isResting(window)
 }
 
-/** Whether a system has finished rounds of a load, but none that counts. */
+/** Whether a system has run a load, but was never warm enough for a valid result. */
 export function isCold(result: Result, load: Load): boolean {
   return (result.loads[load.name]?.rounds.length ?? 0) > 0 && computeFigures(result, load) === null
 }
 
-/** Of an even number of values it is the mean of the middle two, which favours neither speeds nor times. */
+/** Returns the median. For an even count it averages the middle two, to avoid a bias in either direction. */
 export function median(values: readonly number[]): number {
   const sorted = values.toSorted((a, b) => a - b)
   return ((sorted[(sorted.length - 1) >> 1] ?? 0) + (sorted[sorted.length >> 1] ?? 0)) / 2
 }
 
-/** Null if the system has not finished a round of the load that counts. */
+/** Returns the figures for a load, or null if the system has no valid round of it. */
 export function computeFigures(result: Result | undefined, load: Load): Figures | null {
   const rounds = result?.loads[load.name]?.rounds.filter((window) => isComparable(result, window)) ?? []
   if (rounds.length === 0) return null
@@ -135,7 +138,7 @@ export function findResult(results: readonly Result[], system: SystemName, flush
   return results.find((result) => result.system === system && result.flush === flush)
 }
 
-/** A system without an addition runs as it does by default. */
+/** Returns a system's display name, with a suffix if its flush mode is not the default. */
 export function nameOf({ system, flush }: Pick<Result, 'system' | 'flush'>): string {
   if (system === 'Kafka') return flush === 'durable' ? 'Kafka, synced' : system
   const name = { before: 'Millrace before', Millrace: 'Millrace' }[system]

@@ -12,7 +12,7 @@ export type SystemName = (typeof SYSTEMS)[number]
 /** Where a record has to be before it is acknowledged: in memory, or on the disk. */
 export type Flush = 'page cache' | 'durable'
 
-/** In the order in which they run. deployment.ts has their settings. */
+/** The deployments, in run order. Their settings are in deployment.ts. */
 export const DEPLOYMENTS = ['production', 'plain'] as const
 export type Deployment = (typeof DEPLOYMENTS)[number]
 
@@ -21,7 +21,7 @@ export interface Setup {
   readonly flush: Flush
 }
 
-/** The comparisons of Millrace with Kafka, by their names in `--flush`. */
+/** The flush-mode pairings in which Millrace is compared with Kafka, named as in `--flush`. */
 export const COLUMNS = [
   { name: 'default', title: 'defaults: only Millrace syncs', Millrace: 'durable', Kafka: 'page cache' },
   { name: 'page cache', title: 'neither syncs', Millrace: 'page cache', Kafka: 'page cache' },
@@ -33,15 +33,21 @@ export interface Sources {
   readonly kafkaVersion: string
   /** The directory of Kafka's jars. */
   readonly libs: string
-  /** The class path of java-clients.ts. */
+  /** The Java class path, built by java-clients.ts. */
   readonly classes: string
-  /** The commit of the system `before`. */
+  /** The commit of the earlier Millrace version to compare with. */
   readonly before: string | undefined
-  /** Whether Millrace runs from its source files, whose names a profile shows. Otherwise it is bundled, as the published package is. */
+  /**
+   * Whether Millrace runs from source, so that profiles show file names. Otherwise it is bundled like the published
+   * package.
+   */
   readonly isUnbundled: boolean
 }
 
-/** The options of `kafka-server-start.sh`, and compiler threads that never end, so that their time can be read. */
+/**
+ * The JVM options of `kafka-server-start.sh`, plus one that keeps compiler threads alive so that their CPU time can be
+ * read.
+ */
 const KAFKA_JVM = [
   '-Xms1g',
   '-Xmx1g',
@@ -53,7 +59,7 @@ const KAFKA_JVM = [
   '-XX:-UseDynamicNumberOfCompilerThreads',
 ]
 
-/** The nodes of a system, with a probe in each. */
+/** Returns the program that starts a system's nodes with a measurement probe. */
 export async function probedProgram(system: SystemName, sources: Sources): Promise<NodeProgram> {
   if (system === 'Kafka') {
     const logging = (configFile: string): string => `-Dlog4j2.configurationFile=${configFile}.log4j2.yaml`

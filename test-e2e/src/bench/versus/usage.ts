@@ -1,4 +1,4 @@
-// What the nodes use, as Linux and the probes inside the nodes count it.
+// Measures the nodes' resource usage, through Linux and through probes inside the nodes.
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
@@ -16,13 +16,13 @@ const HIGHEST_PRIORITY = -20
 
 export const JAVA_COMPILER = /\(C\d CompilerThre/
 
-/** What all nodes together have used. The kernel counts it anyway, so reading it costs them nothing. */
+/** The total resource usage of all nodes. The kernel tracks it anyway, so reading it adds no overhead. */
 export interface Usage {
   /** CPU time in user space and in the kernel, without the compiler threads of a JVM. */
   readonly cpuMs: number
   /** The time of the optimizing compilers. */
   readonly compilerMs: number
-  /** How often a thread went to sleep. The switches that other processes force are left out. */
+  /** The number of voluntary context switches. */
   readonly contextSwitches: number
 }
 
@@ -37,7 +37,8 @@ export function meter(nodes: readonly NodeProcess[]): () => Usage {
     const used = (name: keyof Totals): number => sum(after.map((one, at) => one[name] - (before[at]?.[name] ?? 0)))
     return {
       cpuMs: used('cpuMs') - used('javaCompilerMs'),
-      // Both are too high for V8: its threads also collect garbage, and its trace includes their waits for a core.
+      // Take the lower of two overestimates for V8: its worker threads also collect garbage, and its trace includes
+      // time spent waiting for a CPU.
       compilerMs: used('javaCompilerMs') + Math.min(used('v8WorkerMs'), used('tracedMs')),
       contextSwitches: used('sleeps'),
     }
@@ -74,14 +75,14 @@ export async function askProbe<T>({ configFile }: NodeProcess, command: string):
   return JSON.parse(await text(socket)) as T
 }
 
-/** Puts the threads with a name some `nice` levels ahead of this process, if it has the privilege. */
+/** Raises the priority of matching threads to `levels` above this process's, if permitted. */
 export function prioritize(pid: number, name: RegExp, levels: number): void {
   try {
     for (const id of readdirSync(`/proc/${pid}/task`))
       if (name.test(textOf(`/proc/${pid}/task/${id}/stat`)))
         setPriority(Number(id), Math.max(HIGHEST_PRIORITY, getPriority() - levels))
   } catch {
-    // The results show what that costs: the share of the compilers, and the round trip between nodes.
+    // Continue without the priority. The effect shows in the reported compiler share and round trip time.
   }
 }
 
@@ -91,8 +92,8 @@ export async function syncDisks(): Promise<void> {
 }
 
 /**
- * What all processes have written to the block device that holds a directory; null if it is on none. `write_bytes` of a process is no substitute: it
- * counts a whole large page of the cache for each small write into it.
+ * Returns the total bytes written to the block device behind a directory, or null if there is none. A process's
+ * `write_bytes` would overcount, because each small write counts as a whole large cache page.
  */
 export function deviceBytes(directory: string): number | null {
   const { dev } = statSync(directory)
@@ -105,7 +106,8 @@ export async function withSystemCalls<T>(
   nodes: readonly NodeProcess[],
   work: () => Promise<T>,
 ): Promise<[T, number | null]> {
-  // `perf` attaches to the nodes, runs the shell, which signals that it has started, and prints its count when the shell's input ends.
+  // The shell controls `perf`: its output signals that `perf` has attached, and closing its input makes `perf` print
+  // the count.
   const options = ['-x', ',', '-e', 'raw_syscalls:sys_enter', '-p', nodes.map(({ pid }) => pid).join()]
   const perf = spawn('perf', ['stat', ...options, '--', 'sh', '-c', 'echo; read line'])
   perf.stdin.on('error', () => undefined)
@@ -129,7 +131,7 @@ function threadMs(stat: string): number {
   return (user + system) * TICK_MS
 }
 
-/** Empty for a file that does not exist, such as that of a thread that has just ended. */
+/** Reads a file, or returns '' if it does not exist, as happens when a thread has just exited. */
 function textOf(path: string): string {
   try {
     return readFileSync(path, 'utf8')

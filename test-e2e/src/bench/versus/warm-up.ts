@@ -1,4 +1,4 @@
-// Warm-ups that serve all loads. Each load has its own, too: see `Comparison`.
+// Warm-ups that are shared by all loads. See `Comparison` for the warm-up of each individual load.
 import { existsSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { FEW_PARTITIONS, isByteBound, type Load } from './loads.ts'
@@ -8,10 +8,16 @@ import { percent, summary } from './report.ts'
 import { compilerShare, isResting } from './results.ts'
 
 const MIXED_SECONDS = 5
-/** From here on, the loads themselves are the better warm-up. A JVM's compilers take more, because they are favored. */
+/**
+ * The mixed warm-up ends when the JIT compilers' CPU share falls to this level. The JVM's is higher because its
+ * compiler threads are prioritized.
+ */
 const CALM_SHARE = { jvm: 0.15, v8: 0.05 }
 const CALM_WINDOWS = 3
-/** Long enough for the JVM to see the classes of a deployment, so that it keeps more of its compiled code when that one returns. */
+/**
+ * How long to warm up each later deployment in advance. Loading its classes early makes the JVM discard less compiled
+ * code later.
+ */
 const PREVIEW_MS = 40_000
 const REHEARSAL_SECONDS = 5
 const REHEARSAL_WINDOWS = 6
@@ -23,7 +29,9 @@ interface WarmUp {
   readonly say: (text: string) => void
 }
 
-/** Compilers count calls, not bytes, so this has the requests of a load with little data and few clients. */
+/**
+ * Returns a load with the same requests but less data and fewer clients, since JIT compilation depends on call counts.
+ */
 function lighten(load: Load): Load {
   return {
     ...load,
@@ -34,7 +42,10 @@ function lighten(load: Load): Load {
   }
 }
 
-/** Runs all loads at the same time. Code that is compiled for one load alone is discarded when the next takes another branch. */
+/**
+ * Warms up with all loads at once. Code optimized for a single load would be deoptimized when the next load takes other
+ * branches.
+ */
 export async function warmUpMixed(cluster: MeasuredCluster, { loads }: Plan, { isOver, say }: WarmUp): Promise<void> {
   const mix = loads
     .filter(({ step, isRamp }) => step !== 'read-backlog' && step !== 'work' && !isRamp)
@@ -52,7 +63,10 @@ export async function warmUpMixed(cluster: MeasuredCluster, { loads }: Plan, { i
   }
 }
 
-/** Warms Kafka up until a file exists. Nothing is measured, so the machine may be busy. It ends in the deployment of the first plan. */
+/**
+ * Warms up Kafka until a file exists, and leaves it in the first plan's deployment. Nothing is measured, so the machine
+ * may be busy.
+ */
 export async function warmUpUntilFile(
   kafka: MeasuredCluster,
   plans: readonly [Plan, ...Plan[]],
@@ -61,7 +75,7 @@ export async function warmUpUntilFile(
   const [first] = plans
   const isOver = (): boolean => existsSync(file)
   let failures = 0
-  // Timeouts are likely on a busy machine.
+  // Retry failures, because timeouts are likely on a busy machine.
   const persist = async (work: () => Promise<unknown>): Promise<void> => {
     for (; !isOver() && failures < MAX_FAILURES; failures++)
       try {
@@ -76,7 +90,7 @@ export async function warmUpUntilFile(
     const endMs = plan === first ? Infinity : performance.now() + PREVIEW_MS
     await persist(() => warmUpMixed(kafka, plan, { say, isOver: () => isOver() || performance.now() > endMs }))
   }
-  // The list grows while it is read.
+  // A work queue: loads that are still cold are appended again during the loop.
   const cold = first.loads
     .map((load) => ({ ...load, partitions: Math.min(load.partitions, FEW_PARTITIONS) }))
     .toSorted((a, b) => Number(isByteBound(b)) - Number(isByteBound(a)))
@@ -84,11 +98,11 @@ export async function warmUpUntilFile(
     await persist(async () => {
       if (!(await rehearse(kafka, load, { isOver, say }))) cold.push(load)
     })
-  // A failure may have left topics behind, which would burden Kafka alone.
+  // Reset after a failure, because leftover topics would put Kafka at a disadvantage.
   if (failures > 0) await kafka.reset(first.deployment, say).catch((error: unknown) => say(String(error)))
 }
 
-/** Returns whether the cluster has become warm in this load. */
+/** Runs a load as a warm-up, and returns whether the cluster is now warm. */
 async function rehearse(cluster: MeasuredCluster, load: Load, { isOver, say }: WarmUp): Promise<boolean> {
   try {
     for (let count = 0; count < REHEARSAL_WINDOWS && !isOver(); count++) {
@@ -103,7 +117,7 @@ async function rehearse(cluster: MeasuredCluster, load: Load, { isOver, say }: W
   }
 }
 
-/** Returns when the file was first seen, by `performance.now()`. */
+/** Waits for a file, and returns the `performance.now()` time at which it was first seen. */
 export async function waitForFile(file: string): Promise<number> {
   while (!existsSync(file)) await sleep(POLL_MS)
   return performance.now()

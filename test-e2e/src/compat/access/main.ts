@@ -66,7 +66,7 @@ function compare(kafka: Answers, millrace: Answers): { readonly compared: number
 /** Returns the exit code. */
 async function main(records: boolean): Promise<number> {
   const asked = [ask('Apache Kafka', apacheKafka()), ask('Millrace', MILLRACE)] as const
-  // If one fails, the other must still stop its node.
+  // Wait for both, so that each system stops its node even if the other fails.
   await Promise.allSettled(asked)
   const [kafka, millrace] = await Promise.all(asked)
   if (records) writeFileSync(RECORDED, report(new Map([...kafka].filter(([rules]) => !rules.startsWith('deny')))))

@@ -6,9 +6,9 @@ export type Chosen = Readonly<Record<string, Choice>>
 
 /** One kind of request. */
 export interface Action {
-  /** What is drawn for each request. A value that is listed twice is drawn twice as often. */
+  /** The values from which each request parameter is drawn. A value listed twice is twice as likely. */
   readonly choices: Choices
-  /** Whether the response may have to wait for the requests of others. */
+  /** Whether the response may be delayed until other clients send their requests. */
   readonly waits: boolean
   /** Sends the request and returns what to compare. */
   play(fixture: Fixture, chosen: Chosen): Promise<unknown>

@@ -12,7 +12,7 @@ import type { Step } from './sequence.ts'
 /** An intended difference. `docs/reference/kafka-compatibility.md` has its reason. */
 export interface Allowed {
   readonly sentence: string
-  /** The systems are in different states afterwards, so that the rest of the sequence can't be compared. */
+  /** Whether the systems' states diverge afterwards, so that the rest of the sequence cannot be compared. */
   readonly changesState?: boolean
   matches(step: Step, kafka: string, millrace: string, earlier: readonly Answered[]): boolean
 }
@@ -271,7 +271,7 @@ function rebalancesOnlyInKafka(kafka: string, millrace: string, action: string):
         millrace.startsWith('{generationId=') && (kafka === 'waits' || generationOf(kafka) > generationOf(millrace))
       )
     default:
-      // Members that wait for their assignment must join again.
+      // After a leave, Kafka tells members that are waiting for an assignment to rejoin (REBALANCE_IN_PROGRESS).
       return action === 'leave' && kafka.startsWith(`${millrace}; answer to `) && kafka.includes('{errorCode=27 ')
   }
 }
@@ -280,13 +280,16 @@ function generationOf(joined: string): number {
   return Number(/^\{generationId=(\d+)/.exec(joined)?.[1])
 }
 
-/** A member that has nothing to give up is in the next epoch at once. */
+/**
+ * Strips the parts of a response that depend on the assignor. These include the member epoch, which advances
+ * immediately if the member has nothing to revoke.
+ */
 function withoutAssignment(text: string, action: string): string {
   const rest = text.replace(/ (assignment|targetAssignment)=(\d+|null)/g, '')
   return action === 'consumerReport' ? rest.replace(/memberEpoch=[1-9]\d*/, '') : rest
 }
 
-/** By how much the epoch of a member is higher in Millrace; NaN if a response has none. */
+/** Returns Millrace's member epoch minus Kafka's, or NaN if either response has none. */
 function epochsAhead(kafka: string, millrace: string): number {
   const epochOf = (text: string): number => Number(/^\{memberId=\w+ memberEpoch=(\d+)/.exec(text)?.[1])
   return epochOf(millrace) - epochOf(kafka)

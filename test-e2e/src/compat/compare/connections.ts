@@ -12,11 +12,11 @@ export type Target =
 
 export interface AskOptions {
   readonly to: Target
-  /** Requests of different lanes don't wait for each other. */
+  /** Selects the connection. Requests on different lanes do not block each other. */
   readonly lane?: string
 }
 
-/** The timing of these differs between the systems. All clients retry. */
+/** Transient errors, whose timing differs between the systems. They are retried, as in any client. */
 const RETRIED: ReadonlySet<number> = new Set([
   ErrorCode.LEADER_NOT_AVAILABLE,
   ErrorCode.NOT_LEADER_OR_FOLLOWER,
@@ -28,7 +28,7 @@ const RETRIED: ReadonlySet<number> = new Set([
 ])
 const RETRY_FOR_MS = 30_000
 const RETRY_AFTER_MS = 10
-/** A request that waits for other members can wait as long as the sequence takes. */
+/** A long timeout, because a request that waits for other members may stay pending for the whole sequence. */
 const RESPONSE_MS = 600_000
 
 /** The connections of one sequence. */

@@ -7,7 +7,7 @@ import type { System } from './systems.ts'
 /** The first response that differs. */
 export interface Difference {
   readonly steps: readonly Step[]
-  /** The responses up to the one that differs. */
+  /** Kafka's responses, up to the one that differs. */
   readonly kafka: readonly string[]
   readonly millrace: readonly string[]
 }
@@ -19,7 +19,10 @@ export interface Comparison {
   readonly allowed: readonly Allowed[]
 }
 
-/** How long a request must have no response to be treated as waiting. A difference must remain when both systems get more time. */
+/**
+ * Increasing timeouts after which a request counts as blocked. A difference is reported only if it persists with the
+ * longer ones.
+ */
 const SETTLE_MS = [20, 100, 300] as const
 
 export class Comparer {
@@ -41,7 +44,7 @@ export class Comparer {
     return found as Comparison
   }
 
-  /** The responses of Kafka; null if they are not always the same. */
+  /** Returns Kafka's responses, or null if they vary between runs. */
   async certainAnswers(steps: readonly Step[]): Promise<readonly string[] | null> {
     const played: (readonly string[])[] = []
     for (const settleMs of SETTLE_MS.slice(1))
@@ -75,7 +78,10 @@ export class Comparer {
   }
 }
 
-/** Compares the responses to a sequence, up to the first difference that is not allowed or has changed the state. */
+/**
+ * Compares the responses to a sequence. Stops at the first difference that is not allowed, or that makes the states
+ * diverge.
+ */
 export function judge(steps: readonly Step[], kafka: readonly string[], millrace: readonly string[]): Comparison {
   const allowed: Allowed[] = []
   for (const [at, step] of steps.entries()) {
@@ -94,7 +100,9 @@ export function judge(steps: readonly Step[], kafka: readonly string[], millrace
   return { difference: null, compared: steps.length, allowed }
 }
 
-/** What is the same in all sequences that show one difference: the kind of the request, and the first words that differ. */
+/**
+ * Returns a key for recognizing the same difference in other sequences: the request kind and the first differing words.
+ */
 export function signatureOf({ steps, kafka, millrace }: Difference): string {
   const [theirs, ours] = [kafka, millrace].map((answers) => (answers.at(-1) ?? '').split(' ')) as [string[], string[]]
   const at = theirs.findIndex((word, index) => word !== ours[index])

@@ -6,7 +6,10 @@ export interface Answered extends Step {
   readonly answer: string
 }
 
-/** Kafka remembers the sequence number of a duplicate batch, and rejects a higher one at the start of a transaction. */
+/**
+ * Whether the last write to the partition was a duplicate. Kafka remembers its sequence number, and rejects a higher
+ * one at the start of a transaction.
+ */
 export function followsRepeatedBatch(earlier: readonly Answered[], partition: Choice | undefined): boolean {
   const written = earlier.filter(
     ({ action, chosen, answer }) =>
@@ -15,7 +18,7 @@ export function followsRepeatedBatch(earlier: readonly Answered[], partition: Ch
   return written.at(-1)?.answer.includes('logAppendTimeMs=time') === true
 }
 
-/** Whether a member has joined again and not named the assignor that it had named before, as one that joins with the classic protocol. */
+/** Whether a member that had named an assignor has rejoined without one, for example with the classic protocol. */
 export function hasDroppedAssignor(earlier: readonly Answered[]): boolean {
   const joins = earlier.filter(
     ({ action, answer }) => /^(consumerJoin|join)$/.test(action) && !answer.startsWith('{errorCode'),
@@ -27,17 +30,17 @@ export function hasDroppedAssignor(earlier: readonly Answered[]): boolean {
   )
 }
 
-/** Whether a client leaves that has only got a member id. */
+/** Whether a client leaves after receiving a member ID but before completing its join. */
 export function leavesBeforeJoining({ action, chosen, answer }: Answered, earlier: readonly Answered[]): boolean {
   if (action !== 'leave' || answer.includes('errorCode')) return false
   const joins = earlier.filter((one) => one.action === 'join' && one.chosen['slot'] === chosen['slot'])
   const gotOnlyId = (one: Answered): boolean => one.answer.startsWith('{errorCode=79')
-  // Other rejected attempts to join change nothing.
+  // Ignore joins that failed with other errors, because they change nothing.
   const last = joins.findLast((one) => gotOnlyId(one) || !one.answer.startsWith('{errorCode'))
   return last !== undefined && gotOnlyId(last)
 }
 
-/** Whether the coordinator moved after a member had left or a static one had joined, and before the next assignment. */
+/** Whether the coordinator moved during a rebalance that followed a member's leave or a static member's join. */
 export function movedDuringWrittenRebalance(earlier: readonly Answered[]): boolean {
   let hasStatic = false
   let isWritten = false
@@ -57,7 +60,7 @@ export function movedWithSeveralProtocols(earlier: readonly Answered[]): boolean
   return joined >= 0 && earlier.slice(joined).some(({ action }) => action === 'moveCoordinators')
 }
 
-/** Whether a request of this kind was the first one with this identity of a producer in its response. */
+/** Whether this producer ID and epoch first appeared in the response to a request that matches `action`. */
 export function isFirstAnswerOf(action: RegExp, identity: string, earlier: readonly Answered[]): boolean {
   const first = earlier.find(({ answer }) => answer.includes(identity))
   return first !== undefined && action.test(first.action)

@@ -10,27 +10,27 @@ const IGNORED: ReadonlySet<string> = new Set([
   'currentLeader',
 ])
 
-/** The end of the id of a member that waits for its first response. */
+/** Matches the random suffix of a member ID, which has no label until the member's first response. */
 const UUID = /[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}/g
 const TIME = /Ms$|Timestamp$/
-/** Any time in milliseconds since 2001. Shorter values are timeouts. */
+/** Values from this one on (the year 2001) are treated as timestamps, and smaller ones as timeouts. */
 const FIRST_TIME = 1e12
 
 /**
- * Writes the responses to one sequence of requests as text that can be compared between systems. What each system chooses for itself gets a label in the order
- * of its appearance.
+ * Formats the responses to a request sequence as text that is comparable across systems. Values that a system
+ * generates, such as IDs, are replaced with labels in order of appearance.
  */
 export class Labels {
   private readonly prefix: string
   private readonly names = new Map<string, string>()
   private readonly producers = new Map<number, string>()
 
-  /** Names in responses lose the `prefix`, which differs from run to run. */
+  /** `prefix` differs between runs, so it is stripped from names in responses. */
   constructor(prefix: string) {
     this.prefix = prefix
   }
 
-  /** Replaces an id. The first label of an id stays. */
+  /** Assigns a label to an ID, unless it already has one. */
   name(id: string, label: string): void {
     if (id === '' || this.names.has(id)) return
     const taken = [...this.names.values()].filter((one) => one.split('#')[0] === label).length
@@ -43,7 +43,7 @@ export class Labels {
     if (typeof value === 'string') return this.stringText(value)
     if (typeof value !== 'object') return JSON.stringify(value)
     if (value instanceof Uint8Array) return this.stringText(printable(value))
-    // Neither system promises an order.
+    // Sort arrays, because neither system guarantees an order.
     if (Array.isArray(value))
       return `[${value
         .map((one: unknown) => this.textOf(one, key))
@@ -69,12 +69,12 @@ export class Labels {
   }
 }
 
-/** A request that succeeded, and a topic that is named in another way. */
+/** Whether a field carries no information: a zero error code or a zero topic ID. */
 function isNothing(name: string, field: unknown): boolean {
   return (/errorCode$/i.test(name) && field === 0) || (name === 'topicId' && field === ZERO_UUID)
 }
 
-/** The names in a subscription or an assignment, without their lengths. */
+/** Extracts the printable names from an encoded subscription or assignment. */
 function printable(bytes: Uint8Array): string {
   return Buffer.from(bytes)
     .toString('latin1')

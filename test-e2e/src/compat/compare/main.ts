@@ -69,7 +69,7 @@ function startKafka(): Promise<System> {
 /** Plays the sequences of all seeds, some at the same time. */
 async function forEachSeed(play: (kind: Kind, seed: number) => Promise<void>): Promise<void> {
   const [sequences, first, kinds] = [numberOf('sequences'), numberOf('seed'), kindsOf()]
-  // When a coordinator moves, the groups and transactions of other sequences move with it.
+  // Run failover sequences one at a time, because moving a coordinator would affect the other sequences too.
   const parallel = drawing.failsOver ? 1 : values.parallel === undefined ? 8 : numberOf('parallel')
   let next = 0
   let done = 0
@@ -99,7 +99,7 @@ async function compareAll(comparer: Comparer): Promise<Report> {
   return { seconds: seconds(), kinds, differences: [...found.values()], allowed }
 }
 
-/** Looks for the shortest sequence that shows the difference, unless one is known. */
+/** Shrinks a sequence to the shortest that shows the difference, unless that difference is already known. */
 async function explain(comparer: Comparer, found: Map<string, Found>, entry: Found): Promise<void> {
   const signature = signatureOf(entry.difference)
   const known = found.get(signature)

@@ -6,14 +6,20 @@ import { ACTIONS, type Step } from './sequence.ts'
 export interface PlayOptions {
   readonly ports: readonly number[]
   readonly prefix: string
-  /** How long a request must have no response to be treated as waiting for others. */
+  /** How long a request must go without a response to count as blocked on other requests. */
   readonly settleMs: number
 }
 
-/** On a busy machine any request may exceed that timeout. So one is treated as waiting only after this many later ones have completed. */
+/**
+ * A busy machine can delay any request beyond `settleMs`, so a request counts as blocked only after
+ * `settleMs / SETTLE_MS_PER_PROBE` later probe requests have also completed.
+ */
 const SETTLE_MS_PER_PROBE = 5
 
-/** Sends the requests of a sequence one after the other. Returns a text for each: its response, and those that earlier requests got because of it. */
+/**
+ * Sends a sequence's requests in order. Returns one string per request, with its response and any earlier responses
+ * that it unblocked.
+ */
 export async function play(steps: readonly Step[], options: PlayOptions): Promise<readonly string[]> {
   const fixture = new Fixture(options)
   const stage = new Stage(fixture, options.settleMs)
@@ -27,7 +33,7 @@ export async function play(steps: readonly Step[], options: PlayOptions): Promis
   }
 }
 
-/** The requests without a response, and the responses that were not reported yet. */
+/** Tracks the pending requests, and the responses that have not been reported yet. */
 class Stage {
   private readonly fixture: Fixture
   private readonly settleMs: number
@@ -61,7 +67,7 @@ class Stage {
     return [own, ...others.map(([of, value]) => `answer to ${of + 1}: ${this.fixture.labels.textOf(value)}`)].join('; ')
   }
 
-  /** Waits until no request gets a response any more. */
+  /** Waits until no more responses arrive. */
   private async settle(): Promise<void> {
     let open = -1
     while (this.waiting.size > 0 && this.waiting.size !== open) {

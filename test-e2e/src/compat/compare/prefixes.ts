@@ -1,8 +1,8 @@
 import { groupName, transactionalIdName } from './scene.ts'
 
 /**
- * The prefixes of names, one for each sequence. All have the same length, because lengths are a part of some responses. Names with a negative hash are left out:
- * for them Millrace and Kafka choose different partitions of their internal topics.
+ * Generates a name prefix for each sequence. All have the same length, because some responses include lengths. Names
+ * with a negative hash are skipped, because Millrace and Kafka map them to different internal partitions.
  */
 export class Prefixes {
   private readonly run = Date.now().toString(36)

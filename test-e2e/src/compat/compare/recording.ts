@@ -6,7 +6,7 @@ export interface Recording {
   readonly answers: readonly string[]
 }
 
-/** A line for each request, with its response behind an arrow, and an empty line between two sequences. */
+/** Formats one line per request, with the response after an arrow. Blank lines separate the sequences. */
 export function recordingText(recordings: readonly Recording[]): string {
   return recordings
     .map(({ steps, answers }) => steps.map((step, at) => `${stepText(step)} -> ${answers[at]}\n`).join(''))

@@ -11,7 +11,7 @@ export interface Found {
 export interface KindResult {
   sequences: number
   equal: number
-  /** Requests with comparable responses. */
+  /** The number of requests whose responses could be compared. */
   compared: number
 }
 
@@ -42,7 +42,7 @@ function differenceLines({ kind, seeds, difference }: Found): string[] {
   return [`${signatureOf(difference)} (--kind ${kind}, ${times})`, ...requests, '']
 }
 
-/** For other programs: requests and answers as text. */
+/** Formats the report as JSON, with requests and responses as strings. */
 export function reportJson(report: Report): string {
   const differences = report.differences.map(({ kind, seeds, difference: { steps, kafka, millrace } }) => ({
     kind,

@@ -4,19 +4,19 @@ import { type Api, CreateTopicsApi, DeleteTopicsApi, DescribeGroupsApi, OffsetCo
 import { type AskOptions, Connections } from './connections.ts'
 import { Labels } from './labels.ts'
 
-/** A member of a classic group. The last one is static. */
+/** A member of a classic group. The member in the last slot is static. */
 export interface ClassicMember {
   readonly slot: number
   readonly instance: string | null
   id: string
-  /** The id before the current one. */
+  /** The member's previous ID. */
   before: string
   generation: number
-  /** It waits for a response, and sends no other request that waits. */
+  /** Whether the member has a blocking request pending. It sends at most one at a time. */
   isWaiting: boolean
 }
 
-/** A member of a group of the newer protocol. The last one is static. */
+/** A member of a KIP-848 group. The member in the last slot is static. */
 export interface ConsumerMember {
   readonly slot: number
   readonly instance: string | null
@@ -25,7 +25,7 @@ export interface ConsumerMember {
   owned: { readonly topicId: string; readonly partitions: readonly number[] }[]
 }
 
-/** An identity that the transactional id has had. */
+/** A producer ID and epoch that the transactional ID has had. */
 export interface Producer {
   readonly producerId: number
   readonly producerEpoch: number
@@ -35,12 +35,14 @@ export interface Producer {
 
 export interface TopicIds {
   present: string
-  /** The id of the topic that had the name before. */
+  /** The ID of the previous topic with this name. */
   before: string
 }
 
 export const SLOTS = 4
-/** The last one is never deleted. A commit for it keeps the group. */
+/**
+ * The partition count of each topic. `kept` is never deleted, so that an offset committed for it keeps the group alive.
+ */
 const PARTITIONS = { t: 2, u: 1, kept: 1 } as const
 export type TopicName = keyof typeof PARTITIONS
 const TOPICS = Object.keys(PARTITIONS) as TopicName[]
@@ -48,13 +50,13 @@ const TOPIC_TIMEOUT_MS = 30_000
 
 export interface SceneOptions {
   readonly ports: readonly number[]
-  /** Begins the names of the sequence's group, topics and transactional id. */
+  /** The prefix for the names of the sequence's group, topics and transactional ID. */
   readonly prefix: string
-  /** How long to wait for what a system does by itself. */
+  /** How long to wait for a system's background work. */
   readonly settleMs: number
 }
 
-/** What the clients of one sequence know about one system. */
+/** The client-side state of one request sequence on one system. */
 export class Fixture {
   readonly group: string
   readonly transactionalId: string
@@ -62,11 +64,11 @@ export class Fixture {
   readonly topics = new Map<TopicName, TopicIds>()
   readonly members: readonly ClassicMember[]
   readonly consumers: readonly ConsumerMember[]
-  /** All identities that the transactional id has had, the newest last. */
+  /** Every producer ID and epoch that the transactional ID has had, oldest first. */
   readonly producers: Producer[] = []
-  /** Whether transactions of the transactional id are soon aborted if nobody ends them. */
+  /** Whether the transactional ID currently has a short transaction timeout. */
   timesOutSoon = false
-  /** The leader of the classic group, and the ids of all members, which it gets. */
+  /** The classic group's leader, and the member IDs from its JoinGroup response. */
   leader = ''
   joined: readonly string[] = []
   protocol = 'range'
@@ -103,12 +105,12 @@ export class Fixture {
     return this.connections.ask(api, version, request, options ?? { to: { group: this.group } })
   }
 
-  /** The system may need a moment for what follows from the last response. */
+  /** Gives the system time to finish the asynchronous effects of the last request. */
   pause(): Promise<void> {
     return sleep(this.settleMs)
   }
 
-  /** A request without side effects. The coordinator responds after it has read the earlier requests. */
+  /** Sends a read-only request as a barrier: the coordinator responds after it has read the earlier requests. */
   async askForState(): Promise<void> {
     await this.ask(DescribeGroupsApi, 5, { groups: [this.group], includeAuthorizedOperations: false })
   }
@@ -128,7 +130,7 @@ export class Fixture {
     return topics[0]?.partitions.find(({ partitionIndex }) => partitionIndex === partition)?.replicaNodes ?? []
   }
 
-  /** Whether all brokers know that this one leads the partition. */
+  /** Whether all brokers report `leader` as the partition's leader. */
   async isLed(topic: string, partition: number, leader: number): Promise<boolean> {
     const all = await Promise.all(this.ports.map((port) => this.connections.metadata(port, [topic])))
     return all.every(({ topics }) =>
@@ -155,7 +157,7 @@ export class Fixture {
       this.labels.name(created.topicId, name)
       this.topics.set(name, { present: created.topicId, before: this.topics.get(name)?.present ?? neverUsed(name) })
     }
-    // Other parts of the brokers can learn of it a moment later.
+    // Other broker components may learn of the change a moment later.
     await this.pause()
   }
 
@@ -192,7 +194,7 @@ export function transactionalIdName(prefix: string): string {
   return `${prefix}x`
 }
 
-/** Members of the newer protocol choose their ids, so both systems get the same ones. */
+/** Returns a deterministic member ID. KIP-848 members choose their own IDs, so both systems can use the same ones. */
 function memberIdOf(prefix: string, slot: number): string {
   return Buffer.from(`${slot}${prefix}`.padEnd(16, '-').slice(0, 16)).toString('base64url')
 }

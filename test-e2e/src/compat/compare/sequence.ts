@@ -22,7 +22,10 @@ export interface Step {
   readonly chosen: Chosen
 }
 
-/** How often each action is drawn, by kind of sequence. Groups have three kinds: with members of the one protocol, of the other, and of both. */
+/**
+ * The weights of the actions for each kind of sequence. Groups have three sets: one for each protocol, and one for a
+ * mix.
+ */
 const WEIGHTS = {
   groups: [
     { join: 8, sync: 6, heartbeat: 2, leave: 2, commit: 2, fetchOffsets: 1, describeGroup: 2, listGroups: 1 },
@@ -129,7 +132,6 @@ export interface SequenceOptions {
   readonly failsOver: boolean
 }
 
-/** The sequence of a seed. */
 export function drawSequence(kind: Kind, seed: number, { length, failsOver }: SequenceOptions): readonly Step[] {
   const chance = seededRandom(seed)
   const one = <T>(all: readonly T[]): T => all[Math.floor(chance() * all.length)] as T

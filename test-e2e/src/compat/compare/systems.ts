@@ -38,7 +38,7 @@ export async function startSystem(program: 'kafka' | 'millrace', brokers: number
   )
 }
 
-/** A cluster that is already running, with the settings above. */
+/** Wraps a running cluster, which must have the comparison's settings, once its coordinators are ready. */
 export async function readySystem(ports: readonly number[], stop = async (): Promise<void> => {}): Promise<System> {
   try {
     await coordinatorsReady(ports[0] as number)

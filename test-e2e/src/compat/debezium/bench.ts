@@ -31,7 +31,7 @@ const TIMEOUT_MS = 600_000
 interface Figures {
   readonly rowsPerSecond: number
   readonly cpuSecondsPerMillionRows: number
-  /** Of the whole worker, after the phase and at its highest. */
+  /** The worker's resident memory after the phase, and its peak. */
   readonly residentMb: number
   readonly peakMb: number
 }
@@ -42,7 +42,7 @@ const TABLE = `CREATE TABLE payments (
   paid_at timestamp NULL, due date, rate double precision, reference varchar(36)
 )`
 
-/** One statement inserts the rows from `first` to `last`. */
+/** Returns a single statement that inserts the rows from `first` to `last`. */
 function insertion(database: DatabaseName, first: number, last: number): string {
   const numbers =
     database === 'postgres'
@@ -84,7 +84,7 @@ async function measured({ pid }: ConnectWorker, rows: number, work: () => Promis
   }
 }
 
-/** A snapshot of the table, and then the changes that were made while the connector was stopped. */
+/** Measures a table snapshot, and then the streaming of changes made while the connector was stopped. */
 async function round(database: Database, kind: WorkerKind, reader: number): Promise<Round> {
   const rows = Number(options.rows)
   await database.run(['DROP TABLE IF EXISTS payments', TABLE, ...insertions(database.name, 1, rows)])

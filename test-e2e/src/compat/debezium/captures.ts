@@ -1,21 +1,24 @@
 import type { DatabaseName } from '../../harness/databases/connection.ts'
 import type { Database } from './database.ts'
 
-/** A connector that reads the tables of the script, or some of them, with settings of its own. Its name is also the prefix of its topics. */
+/** One connector configuration, which reads some or all of the script's tables. Its name is also its topic prefix. */
 export interface Capture {
   readonly name: string
-  /** Default: all tables. */
+  /** The tables to read. Defaults to all tables. */
   readonly tables?: readonly string[]
   readonly settings: Readonly<Record<string, string>>
 }
 
-/** Rows of this table only show how far the connectors are. */
+/** A table of marker rows that show how far the connectors have read. */
 export const PROGRESS_TABLE = 'progress'
 
 /** The connectors write random ids into this table. */
 export const SIGNALS_TABLE = 'signals'
 
-/** PostgreSQL serves ten readers at once, so that a capture combines several settings. */
+/**
+ * The connector configurations. Each tests several settings, because PostgreSQL allows only ten replication clients at
+ * once.
+ */
 const CAPTURES: readonly Capture[] = [
   {
     name: 'as-text',
@@ -52,14 +55,17 @@ const ONLY_BINARY_LOG: Readonly<Record<string, Capture['settings']>> = {
   'all-operations': { 'include.schema.changes': 'false' },
 }
 
-/** The captures of a database. The first has all tables and only the settings that are required. */
+/** Returns the connector configurations for a database. The first reads all tables with only the required settings. */
 export function capturesOf(database: DatabaseName): readonly Capture[] {
   const more = database === 'postgres' ? ONLY_POSTGRES : ONLY_BINARY_LOG
   const captures = CAPTURES.map((one) => ({ ...one, settings: { ...one.settings, ...more[one.name] } }))
   return [{ name: database, settings: {} }, ...captures]
 }
 
-/** The settings of a connector. Workers that read the same database at once need a `reader` each: it names the slot, or is the server id of a replica. */
+/**
+ * Returns a connector's settings. Concurrent connectors on one database need distinct `reader` numbers, which determine
+ * the replication slot or server ID.
+ */
 export function connectorSettings(
   { name: database, settings }: Pick<Database, 'name' | 'settings'>,
   { name, tables, settings: own }: Capture,

@@ -19,10 +19,10 @@ appender.out.layout.type = PatternLayout
 appender.out.layout.pattern = %d %p %m (%c)%n
 `
 
-/** Kafka Connect with Debezium's connectors, or our worker with ours. */
+/** Kafka Connect with Debezium's connectors, or Millrace's worker with Millrace's connectors. */
 export type WorkerKind = 'debezium' | 'millrace'
 
-/** A process with a worker for connectors. */
+/** A Connect worker process. */
 export class ConnectWorker extends KillableProcess implements AsyncDisposable {
   readonly url: string
   private readonly directory: string
@@ -67,7 +67,7 @@ export class ConnectWorker extends KillableProcess implements AsyncDisposable {
     return text === '' ? null : JSON.parse(text)
   }
 
-  /** Waits for a condition, but not longer than the worker and its tasks run. */
+  /** Waits for a condition. Gives up if the worker or its tasks stop. */
   async until(what: string, isTrue: () => Promise<boolean>): Promise<void> {
     const deadline = Date.now() + START_TIMEOUT_MS
     while (!(await isTrue())) {
@@ -103,7 +103,7 @@ function settingsOf(bootstrap: readonly string[]): Readonly<Record<string, strin
     'status.storage.replication.factor': '1',
     'offset.storage.partitions': '1',
     'status.storage.partitions': '1',
-    // Other work may take the processor for long.
+    // A long timeout, because the machine may be busy.
     'session.timeout.ms': '60000',
     'offset.flush.interval.ms': String(OFFSET_FLUSH_INTERVAL_MS),
     'key.converter': JSON_CONVERTER,
@@ -113,7 +113,7 @@ function settingsOf(bootstrap: readonly string[]): Readonly<Record<string, strin
 }
 
 interface Program {
-  /** The file with the settings of the worker follows it. */
+  /** The command that starts the worker. The path of its settings file is appended. */
   readonly command: readonly [string, ...string[]]
   readonly settings: Readonly<Record<string, string>>
 }

@@ -6,12 +6,11 @@ import { connect, type DatabaseName } from '../../harness/databases/connection.t
 /** The statements of a script: those before the connector starts, those while it streams, and those that trigger an incremental snapshot. */
 export interface Script {
   readonly before: readonly string[]
-  /** In steps. The connectors have read each before the next one begins. */
+  /** The statements to run while streaming, in steps. The connectors catch up after each step. */
   readonly stream: readonly (readonly string[])[]
   readonly signals: readonly string[]
 }
 
-/** A running database. */
 export interface Database extends AsyncDisposable {
   readonly name: DatabaseName
   readonly settings: TestServer['settings']
@@ -46,7 +45,7 @@ export function readScript(file: string): Script {
   }
 }
 
-/** A statement ends with a semicolon at the end of a line. */
+/** Splits a script into statements at each semicolon that ends a line. */
 function splitStatements(text: string): readonly string[] {
   return text
     .replaceAll(/^--.*\n/gm, '')

@@ -1,12 +1,18 @@
 import type { ChangeRecord, Recording } from './reader.ts'
 import { parseJson } from './recordings.ts'
 
-/** A difference between the records of two connectors. Several records of a topic that differ in the same field are one difference. */
+/**
+ * A difference between two connectors' records. Records of one topic that differ in the same field count as one
+ * difference.
+ */
 export interface Difference {
   readonly capture: string
-  /** Without the prefix; PREFIX is the topic that has only this name. */
+  /** The topic name without the connector's prefix, or `PREFIX` if the name is only the prefix. */
   readonly topic: string
-  /** Where the records differ, such as `value.payload.after.total`, or which records only one of them has, such as `missing tombstone`. */
+  /**
+   * The differing field, such as `value.payload.after.total`, or a kind of unmatched record, such as
+   * `missing tombstone`.
+   */
   readonly path: string
   /** The values of the first record that differs. */
   readonly debezium: string
@@ -23,13 +29,13 @@ interface Parsed {
 
 type Found = (path: string, debezium: unknown, millrace: unknown) => void
 
-/** Differ in every run: times, and the id of the run. */
+/** Fields that differ in every run: timestamps and the run ID. */
 const TIMES = /^value\.payload\.(source\.)?ts_(ms|us|ns)$|^headers\.__debezium\.context\.runId\./
 /** Positions in the log of the database. They differ between runs, and between snapshots that begin at different times. */
 const POSITIONS = /^value\.payload\.(source\.(lsn|txId|xmin|sequence|file|pos|gtid|thread)|transaction\.id)$/
-/** The time at which the script has run. */
+/** Fields that hold the time at which the script ran. */
 const TIMES_OF_RUN = /^value\.payload\.(before|after)\.stamp_now$/
-/** The same in the topic with the beginning and end of each transaction. */
+/** The ID field in the transaction metadata topic, which also differs between runs. */
 const TRANSACTION_ID = /^(key|value)\.payload\.id$/
 const ABSENT = 'absent'
 
@@ -100,7 +106,10 @@ function compare(path: string, debezium: unknown, millrace: unknown, found: Foun
   }
 }
 
-/** The parts of a value by name; null if it has none. The fields of a schema and headers are compared by their names, not by their positions. */
+/**
+ * Returns a value's children by name, or null for a scalar. Schema fields and headers are keyed by name rather than
+ * position.
+ */
 function entriesOf(value: unknown): ReadonlyMap<string, unknown> | null {
   if (typeof value !== 'object' || value === null) return null
   if (!Array.isArray(value)) return new Map(Object.entries(value))
@@ -121,7 +130,10 @@ function parsed({ key, value, headers, partition }: ChangeRecord): Parsed {
   }
 }
 
-/** What a record is about: the operation and the key, the statement, or the size of a transaction, whose id differs in each run. */
+/**
+ * Returns the string by which records are matched: the operation and key, the DDL statement, or a transaction's size
+ * (its ID differs between runs).
+ */
 function identityOf({ key, value }: ChangeRecord): string {
   if (value === null) return `tombstone ${payloadOf(key)}`
   const { payload = {} } = JSON.parse(value) as {

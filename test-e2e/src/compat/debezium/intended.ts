@@ -7,7 +7,7 @@ interface IntendedDifference {
   readonly reason: string
 }
 
-/** Each line names differences as `DATABASE TOPIC PATH: REASON`. A star stands for any characters. */
+/** The intended differences. Each line has the form `DATABASE TOPIC PATH: REASON`, with `*` as a wildcard. */
 const INTENDED: readonly IntendedDifference[] = readFileSync(join(import.meta.dirname, 'intended.txt'), 'utf8')
   .split('\n')
   .filter((line) => line.includes(': '))

@@ -10,7 +10,7 @@ const CACHE = join(import.meta.dirname, '../../../../.cache/debezium')
 export interface JavaLibraries {
   /** A directory with the jars of Kafka Connect. */
   readonly worker: string
-  /** A directory with a directory of Debezium's connectors, for `plugin.path`. */
+  /** The `plugin.path` directory, which contains Debezium's connectors. */
   readonly plugins: string
 }
 
@@ -31,7 +31,7 @@ export async function javaLibraries(): Promise<JavaLibraries> {
   return { worker: join(directory, 'worker'), plugins: join(directory, 'plugins') }
 }
 
-/** Another process may have finished first. */
+/** Renames a directory, unless another process has already created the target. */
 function moveUnlessThere(from: string, to: string): void {
   try {
     renameSync(from, to)

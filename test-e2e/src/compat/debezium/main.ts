@@ -31,7 +31,7 @@ const { values: options } = program(USAGE, {
   report: null,
 })
 
-/** How many tables the signals of the scripts name. */
+/** The number of tables for which the scripts signal an incremental snapshot. */
 const SIGNALLED_TABLES = 4
 
 const KINDS: readonly WorkerKind[] = ['debezium', 'millrace']
@@ -62,7 +62,7 @@ async function record(name: DatabaseName, kinds: readonly WorkerKind[]): Promise
   }
   say('the changes are complete')
   await database.run(script.signals)
-  // The rows of a table are read after one of these rounds, and come before the end of the next one.
+  // Allow two rounds per table: its rows are read after one round, and arrive by the end of the next.
   for (let round = 0; round < 2 * SIGNALLED_TABLES + 2; round++) await reached(database, started)
   say('the incremental snapshot is complete')
   return await Promise.all(started.map((reader) => reader.recordings()))

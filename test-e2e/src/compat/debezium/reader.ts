@@ -39,7 +39,9 @@ interface Status {
   readonly tasks: readonly { readonly state: string; readonly trace?: string }[]
 }
 
-/** A worker with connectors for one database. It has a cluster of its own, so that topics have the same names with every worker. */
+/**
+ * A worker with the connectors for one database. Each worker has its own cluster, so all can use the same topic names.
+ */
 export class Reader implements AsyncDisposable {
   worker: ConnectWorker
   private readonly cluster: TestCluster
@@ -61,18 +63,20 @@ export class Reader implements AsyncDisposable {
     }
   }
 
-  /** Creates a connector for each capture. `first` is the number of the first reader of the database. */
+  /** Creates a connector for each configuration. Their `reader` numbers start at `first`. */
   async capture(database: Database, captures: readonly Capture[], first: number): Promise<void> {
     for (const [at, capture] of captures.entries()) {
       const config = connectorSettings(database, capture, { reader: first + at, bootstrap: this.cluster.bootstrap })
       this.settings.set(capture.name, config)
       await this.worker.ask('POST', '/connectors', { name: capture.name, config })
     }
-    // The snapshots must not have rows that only show the progress.
+    // Wait for the snapshots to begin, so that they contain no progress marker rows.
     await this.worker.until('all snapshots have begun', () => this.haveBegun().catch(() => false))
   }
 
-  /** Stops the worker and starts another one on the same topics, which resumes the connectors. `meanwhile` runs while there is none. */
+  /**
+   * Replaces the worker with a new one that resumes the connectors from the same topics. Runs `meanwhile` in between.
+   */
   async replaceWorker(kind: WorkerKind, meanwhile: () => Promise<void>): Promise<void> {
     await this.worker.stop()
     await meanwhile()
@@ -80,7 +84,7 @@ export class Reader implements AsyncDisposable {
     this.worker = await ConnectWorker.start(kind, this.cluster.bootstrap)
   }
 
-  /** Whether all connectors have written a change that inserted one of these rows of the table for progress. A connector whose task has failed is not waited for. */
+  /** Whether every connector has emitted one of these progress marker rows. Failed connectors are ignored. */
   async hasReached(ids: readonly number[]): Promise<boolean> {
     await this.findFailures()
     const names = [...this.settings.keys()].filter((name) => !this.failures.has(name))
@@ -90,7 +94,7 @@ export class Reader implements AsyncDisposable {
     )
   }
 
-  /** Everything that the connectors have written, without the rows that showed the progress, and those for signals. */
+  /** Returns the connectors' output, excluding the progress and signal tables. */
   async recordings(): Promise<readonly Recording[]> {
     await sleep(2 * OFFSET_FLUSH_INTERVAL_MS)
     const all = await this.read(
@@ -147,10 +151,10 @@ export class Reader implements AsyncDisposable {
   }
 }
 
-/** Inserts a row each second until all connectors have written one as a change: then they have written everything before it. */
+/** Waits until the connectors have caught up, by inserting a marker row every second until each has emitted one. */
 export async function reached(database: Pick<Database, 'run'>, readers: readonly Reader[]): Promise<void> {
   const deadline = Date.now() + TIMEOUT_MS
-  // On a busy machine a row may take longer than a second.
+  // Accept any of the marker rows, because on a busy machine a row may take longer than a second.
   const ids: number[] = []
   for (;;) {
     const id = Date.now() % 1_000_000_000
@@ -170,8 +174,8 @@ function transactionOf(value: string | null): Transaction {
 }
 
 /**
- * The beginning and end of transactions that have only shown the progress, and of those without rows. Their number depends on when the connector has
- * started. The end follows the beginning, which may have another id.
+ * Returns the BEGIN and END records of empty transactions and of progress markers, whose number depends on timing. A
+ * BEGIN is paired with the next record, because their IDs may differ.
  */
 function ignoredTransactions(records: readonly ChangeRecord[]): ReadonlySet<ChangeRecord> {
   const transactions = records.filter(({ topic }) => topic.endsWith(TRANSACTIONS))

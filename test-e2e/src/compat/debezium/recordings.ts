@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import type { WorkerKind } from './connect-worker.ts'
 import type { ChangeRecord, Recording } from './reader.ts'
 
-/** Functions of JavaScript that TypeScript does not know yet. */
+/** JSON functions that TypeScript's library does not declare yet. */
 const lossless = JSON as unknown as {
   parse(text: string, revive: (name: string, value: unknown, context: { readonly source?: string }) => unknown): unknown
   rawJSON(text: string): unknown
@@ -19,13 +19,13 @@ export function saveRecordings(
   mkdirSync(directory, { recursive: true })
   for (const recording of recordings) {
     const file = fileOf(directory, database, kind, recording.capture)
-    // Readers never see a partial file.
+    // Write and rename, so that readers never see a partial file.
     writeFileSync(`${file}.new`, textOf(recording))
     renameSync(`${file}.new`, file)
   }
 }
 
-/** What `saveRecordings` has written. */
+/** Loads a recording written by `saveRecordings`. */
 export function loadRecording(directory: string, database: string, kind: WorkerKind, capture: string): Recording {
   const text = readFileSync(fileOf(directory, database, kind, capture), 'utf8')
   const { records, offsets, ...rest } = parseJson(text) as Recording
@@ -52,13 +52,13 @@ function textOf({ settings, records, offsets, failure }: Recording): string {
   return `{\n${fields.join(',\n')}\n}\n`
 }
 
-/** Key and value are inserted as they are, so that numbers keep all their digits. */
+/** Formats a record as a JSON line. Key and value are inserted verbatim, so that numbers keep all their digits. */
 function lineOf({ topic, partition, offset, timestamp, headers, key, value }: ChangeRecord): string {
   const metadata = JSON.stringify({ topic, partition, offset, timestamp, headers }).slice(0, -1)
   return `${metadata},"key":${key ?? 'null'},"value":${value ?? 'null'}}`
 }
 
-/** Large integers become `bigint`. */
+/** Parses JSON, turning large integers into `bigint`. */
 export function parseJson(text: string): unknown {
   return lossless.parse(text, (_name, value, { source = '' }) =>
     typeof value === 'number' && !Number.isSafeInteger(value) && /^-?\d+$/.test(source) ? BigInt(source) : value,
@@ -69,7 +69,7 @@ function jsonOf(value: unknown): string | null {
   if (value === null) return null
   return JSON.stringify(value, (_name, inner: unknown) => {
     if (typeof inner === 'bigint') return lossless.rawJSON(String(inner))
-    // With an exponent, as it was, it does not become a `bigint` when it is read again.
+    // Write large floats with an exponent, so that they are not read back as `bigint`.
     const isLargeFloat = Number.isInteger(inner) && !Number.isSafeInteger(inner)
     return isLargeFloat ? lossless.rawJSON((inner as number).toExponential()) : inner
   })

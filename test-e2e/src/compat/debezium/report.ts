@@ -7,11 +7,11 @@ interface Report {
   /** The commit of our connector. */
   readonly commit: string
   readonly differences: readonly Difference[]
-  /** How many more there are that are intended. */
+  /** The number of intended differences, which are not listed. */
   readonly intended: number
 }
 
-/** The differences one below the other, with the topics where each occurs and the number of records. */
+/** Lists each difference with the topics in which it occurs and the number of affected records. */
 export function formatReport({ database, commit, differences, intended }: Report): string {
   const lines = [
     `Debezium and Millrace (commit ${commit}) on ${database}: ${differences.length} differences, and ${intended} that are intended`,

@@ -35,7 +35,7 @@ async function roll(cluster: ProcessCluster, scenario: GroupScenario, client: Me
   return leaders
 }
 
-/** That broker also leads partitions. It stays down until every member reads again. */
+/** Kills the group's coordinator, which also leads partitions. It stays down until every member is reading again. */
 async function killCoordinator(cluster: ProcessCluster, scenario: GroupScenario): Promise<void> {
   const node = cluster.node(await scenario.coordinator())
   await node.kill('SIGKILL')
@@ -62,7 +62,8 @@ async function main(): Promise<boolean> {
     FEW_INTERNAL_PARTITIONS,
     values.against === 'kafka' ? apacheKafka() : MILLRACE,
   )
-  // The default of kafkajs. It retries a dead coordinator until it restarts, and meanwhile reads partitions that it has lost.
+  // Use kafkajs's default. kafkajs retries a dead coordinator until its consumer restarts, and meanwhile reads
+  // partitions that it has lost.
   const retries = 5
   const scenario = new GroupScenario(cluster, { client: 'kafkajs', retries, ...size })
   let good = false

@@ -23,7 +23,7 @@ const { values, say } = program(USAGE, {
 interface Setup {
   readonly version: string
   readonly hasLoaderHook: boolean
-  /** The only source of spans. */
+  /** The name of the only tracer that is expected to produce spans. */
   readonly tracer: string
 }
 

@@ -1,4 +1,4 @@
-// A project for each version of NestJS. They stay in .cache/, so a later run installs only kafkajs.
+// Creates a project for each NestJS version. The projects stay in .cache/, so later runs reinstall only kafkajs.
 import { execFileSync } from 'node:child_process'
 import { cpSync, globSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
@@ -27,14 +27,14 @@ function pack(): string {
   return directory
 }
 
-/** The argument of `npm install` that replaces kafkajs. */
+/** Returns the `npm install` argument that installs @millrace/kafkajs under the name kafkajs. */
 export function facadeSpecifier(tarballs: string = pack()): string {
   const [file] = globSync('millrace-kafkajs-*.tgz', { cwd: tarballs })
   if (file !== undefined) return `kafkajs@file:${resolve(tarballs, file)}`
   throw new Error(`${tarballs} has no tarball of @millrace/kafkajs. Run npm run pack:packages -- ${tarballs}`)
 }
 
-/** Returns the directory of the project. */
+/** Installs the project for a NestJS version, and returns its directory. */
 export function installProject(version: string, kafkajs: string): string {
   const directory = join(CACHE, version)
   mkdirSync(directory, { recursive: true })
@@ -42,7 +42,7 @@ export function installProject(version: string, kafkajs: string): string {
   const nest = ['common', 'core', 'microservices'].map((name) => [`@nestjs/${name}`, NESTJS_VERSIONS[version]] as const)
   const manifest = { private: true, dependencies: { ...DEPENDENCIES, ...Object.fromEntries(nest) } }
   writeFileSync(join(directory, 'package.json'), JSON.stringify(manifest))
-  // npm would keep an older build that has the same version.
+  // Remove the previous build, which npm would keep because its version is the same.
   rmSync(join(directory, 'node_modules', 'kafkajs'), { recursive: true, force: true })
   process.stderr.write(`Installing NestJS ${version} in ${directory}\n`)
   const flags = [

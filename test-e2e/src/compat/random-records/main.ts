@@ -1,5 +1,6 @@
-// Confluent's serializers for Python and Go write values of random schemas; `consume`, `query` and the client must read the same values.
-// Takes a minute, and some more at first, when it installs them. Needs python3, Go 1.24 and a C compiler.
+// Writes values of random schemas with Confluent's Python and Go serializers, and checks that `consume`, `query` and
+// the client read the same values.
+// Takes a minute, plus the installation on the first run. Needs python3, Go 1.24 and a C compiler.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -32,7 +33,7 @@ const MILLRACE = join(import.meta.dirname, '../../../../packages/cli/src/main.js
 const CASES = { avro: avroCase, json: jsonSchemaCase, protobuf: protobufCase }
 const MAX_PROBLEMS = 3
 
-/** Writers order the keys of maps and spell the numbers of JSON in their own ways. All digits count. */
+/** Normalizes map key order and JSON number notation, which differ between writers, without losing digits. */
 function exact(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(exact)
   if (hasFields(value)) return Object.fromEntries(Object.entries(value).map(([name, part]) => [name, exact(part)]))
@@ -64,7 +65,7 @@ async function consumed(cluster: TestCluster, topic: string, format: FormatName)
   return found
 }
 
-/** How many values a reader had right. Prints the first wrong ones. */
+/** Returns how many values a reader decoded correctly, and prints the first few mismatches. */
 function judged(reader: string, found: readonly unknown[], wanted: readonly unknown[]): number {
   const wrong = [...wanted.keys()].filter((at) => !isDeepStrictEqual(found[at], wanted[at]))
   const text = (value: unknown): string =>
@@ -80,7 +81,7 @@ interface Round {
   readonly cases: readonly RandomCase[]
 }
 
-/** The number of values that were written, then of those that each reader had right. */
+/** Returns the number of values written, followed by the number that each reader decoded correctly. */
 async function compare(
   cluster: TestCluster,
   { topic, format, cases }: Round,

@@ -4,11 +4,14 @@ import type { RandomCase } from '../../../../packages/services/query/test/decodi
 import { cached, runProgram, step } from '../../../conformance/core/install.ts'
 import { type FormatName, python } from '../serializers/programs.ts'
 
-/** Newer versions need a newer Go. */
+/** Pinned, because later versions of the client need a newer Go. */
 const GO = 'github.com/confluentinc/confluent-kafka-go/v2@v2.12.0'
 const LONGEST_MS = 1_800_000
 
-/** Each resolves with its command, to which the address of the registry and the file with the compiled types are added. */
+/**
+ * Functions that install a writer and return its command. The caller appends the registry URL and the compiled types
+ * file.
+ */
 export const WRITERS: Readonly<Record<string, () => Promise<readonly [string, ...string[]]>>> = {
   python: async () => [await python(), join(import.meta.dirname, 'write.py')],
   go: async () => {
@@ -25,7 +28,7 @@ export const WRITERS: Readonly<Record<string, () => Promise<readonly [string, ..
   },
 }
 
-/** Compiles the schemas with Google's compiler, and resolves with the file. */
+/** Compiles the schemas with protoc, and returns the path of the output file. */
 export async function compiled(cases: readonly RandomCase[], directory: string): Promise<string> {
   const [sources, file] = [join(directory, 'proto'), join(directory, 'types.bin')]
   mkdirSync(sources)
@@ -35,7 +38,7 @@ export async function compiled(cases: readonly RandomCase[], directory: string):
   return file
 }
 
-/** The records of one schema, in hexadecimal digits. */
+/** The serialized records of one schema, in hex. */
 export interface Written {
   readonly records?: readonly { readonly value: string; readonly headers?: Readonly<Record<string, string>> }[]
   readonly error?: string

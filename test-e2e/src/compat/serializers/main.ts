@@ -1,5 +1,7 @@
-// Serializers of Confluent for Python, JavaScript and Go, that of Flink for Java and Millrace's own write with a schema registry; each reads what the others wrote.
-// Takes a minute, and some more at first, when it installs them. Needs python3 and npm; Go 1.26.10 and Java with Maven for theirs.
+// Checks that schema registry serializers can read each other's records: Confluent's for Python, JavaScript and Go,
+// Flink's for Java, and Millrace's.
+// Takes a minute, plus the installation on the first run. Needs python3 and npm, and Go 1.26.10 and Java with Maven for
+// those serializers.
 import { isDeepStrictEqual } from 'node:util'
 import { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
 import { exitWith, program } from '../../harness/program.ts'
@@ -36,7 +38,7 @@ const JSON_SCHEMA = {
   required: ['id'],
 }
 const ORDER = { id: 7, name: 'Ada', tags: ['a', 'b'], price: 0.5 }
-/** With nested messages, a map, a oneof and types of Google, in Protobuf's JSON. */
+/** A sample message in Protobuf's JSON form, with nested messages, a map, a oneof and well-known types. */
 const MESSAGE = {
   id: '7',
   total: { currency: 'EUR', units: '12' },
@@ -54,7 +56,7 @@ const REQUESTS: Readonly<Record<FormatName, Pick<Request, 'schema' | 'value'>>> 
   protobuf: { schema: '', value: MESSAGE },
 }
 
-/** Some have large numbers as text, and times with milliseconds. */
+/** Normalizes a value, because some serializers return large numbers as strings and add milliseconds to times. */
 function plain(value: unknown): unknown {
   return JSON.parse(JSON.stringify(value ?? null), (_, part: unknown) => {
     if (typeof part === 'string' && /^\d+$/.test(part)) return Number(part)
@@ -73,7 +75,7 @@ async function started(url: string, types: string): Promise<readonly Serializers
   return found
 }
 
-/** Prints a table, and resolves with whether every reader had the value. */
+/** Prints a writer-by-reader table, and returns whether every reader decoded every value correctly. */
 async function compare(all: readonly Serializers[], format: FormatName): Promise<boolean> {
   const programs = all.filter(({ formats }) => formats.includes(format))
   const problems: string[] = []

@@ -1,4 +1,4 @@
-// The programs with the serializers. Each reads requests from its standard input, one a line, and responds to each with a line.
+// The programs that wrap each serializer. They read one request per line from stdin, and write one line in response.
 import { type ChildProcess, spawn } from 'node:child_process'
 import { copyFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -9,14 +9,14 @@ import { cached, runProgram, step } from '../../../conformance/core/install.ts'
 export const FORMATS = ['avro', 'json', 'protobuf'] as const
 export type FormatName = (typeof FORMATS)[number]
 
-/** Without a record, the value is written. */
+/** A request to deserialize `record` or, if that is absent, to serialize `value`. */
 export interface Request {
   readonly format: FormatName
   readonly topic: string
-  /** For Avro and JSON. */
+  /** The schema text, for Avro and JSON Schema. */
   readonly schema: string
   readonly value: Readonly<Record<string, unknown>>
-  /** In hexadecimal digits. */
+  /** The record to deserialize, in hex. */
   readonly record?: string
 }
 
@@ -31,7 +31,7 @@ type Command = readonly [program: string, ...args: string[]]
 interface Spec {
   readonly name: string
   readonly formats: readonly FormatName[]
-  /** Resolves with the command, to which the address of the registry and the file with the compiled types are added. */
+  /** Installs the program and returns its command. The caller appends the registry URL and the compiled types file. */
   install(): Promise<Command>
 }
 
@@ -54,7 +54,7 @@ export async function python(): Promise<string> {
   return join(directory, 'bin', 'python')
 }
 
-/** Compiles the types with Google's compiler. */
+/** Compiles the Protobuf types with protoc. */
 export async function compiledTypes(directory: string): Promise<string> {
   const file = join(directory, 'types.bin')
   const args = ['-m', 'grpc_tools.protoc', '-I', HERE, '--include_imports', `--descriptor_set_out=${file}`]
@@ -72,7 +72,7 @@ export const SPECS: readonly Spec[] = [
         writeFileSync(join(directory, 'package.json'), '{}')
         await step('npm', ['install', '--prefix', directory, '--ignore-scripts', '--no-audit', '--no-fund', ...NODE])
       })
-      // Packages are looked for beside the program.
+      // Copy the program next to its node_modules, so that its imports resolve.
       copyFileSync(adapter('confluent.mjs'), join(directory, 'confluent.mjs'))
       return [process.execPath, join(directory, 'confluent.mjs')]
     },
@@ -103,7 +103,7 @@ export const SPECS: readonly Spec[] = [
   { name: 'millrace', formats: FORMATS, install: async () => [process.execPath, adapter('millrace.ts')] },
 ]
 
-/** A running program. */
+/** A running serializer program. */
 export class Serializers {
   readonly name: string
   readonly formats: readonly FormatName[]

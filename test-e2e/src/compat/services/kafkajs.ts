@@ -9,7 +9,7 @@ interface Order {
 const kafka = new Kafka({ clientId: 'billing', brokers: process.argv.slice(2) })
 const producer = kafka.producer()
 const consumer = kafka.consumer({ groupId: 'billing' })
-// kafkajs starts again after most errors. After the others the process would do nothing.
+// kafkajs restarts its consumer after most errors. If it does not, exit rather than sit idle.
 consumer.on(consumer.events.CRASH, ({ payload }) => {
   if (!payload.restart) process.exit(1)
 })

@@ -26,9 +26,9 @@ const { values, say } = program(USAGE, {
 
 const PARTITIONS = 12
 const CUSTOMERS = 100
-/** This many new invoices show that the service works again after a fault. */
+/** The number of new invoices that shows that the service has recovered from a fault. */
 const PROGRESS = 300
-/** Longer than the session timeout of each client, for which a killed service keeps its partitions. */
+/** Must exceed each client's session timeout, because a killed service keeps its partitions for that long. */
 const TIMEOUT_MS = 180_000
 
 interface Result {
@@ -39,7 +39,7 @@ interface Result {
   readonly repeated: number
   /** How often the service crashed. */
   readonly crashes: number
-  /** Whether it wrote invoices again after each fault. */
+  /** Whether the service resumed writing invoices after each fault. */
   readonly finished: boolean
 }
 
@@ -54,14 +54,17 @@ function linesOf(service: Service): number {
     .filter((line) => !/^\s*(\/\/.*)?$/.test(line)).length
 }
 
-/** Null while a partition has no leader. */
+/** Returns the number of invoices, or null while a partition has no leader. */
 async function invoices({ admin }: Client): Promise<number | null> {
   const partitions = Array.from({ length: PARTITIONS }, (_, partition) => ({ topic: 'invoices', partition }))
   const ends = await admin.partitionOffsets(partitions, 'latest')
   return ends.reduce<number | null>((sum, end) => (sum === null || end === null ? null : sum + end), 0)
 }
 
-/** Kills the service, a broker and both, and restarts the service gracefully. Waits for new invoices after each of these. */
+/**
+ * Kills the service, then a broker, then both, and finally restarts the service gracefully. Waits for new invoices
+ * after each step.
+ */
 async function disturb(cluster: ProcessCluster, client: Client, service: SupervisedProcess): Promise<void> {
   const broker = async (id: number): Promise<void> => {
     await cluster.node(id).kill('SIGKILL')
@@ -95,7 +98,7 @@ async function working(client: Client): Promise<void> {
   )
 }
 
-/** Reads for which orders there are invoices; an order is there as often as it has some. */
+/** Returns the order number of every invoice, including duplicates. */
 async function invoiced(client: Client): Promise<number[]> {
   const orders: number[] = []
   const format = json<{ readonly order: number }>()

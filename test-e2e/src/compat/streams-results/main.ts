@@ -21,7 +21,7 @@ const VERSION = '4.3.1'
 const ROOT = join(import.meta.dirname, '../../../..')
 const RECORDER = join(ROOT, 'packages/sdk/streams/test/kafka-streams/Recordings.java')
 const CACHE = join(ROOT, '.cache/kafka-streams')
-/** This many differences of a topology are printed. */
+/** The maximum number of differences printed per topology. */
 const SHOWN = 5
 
 /** The directory with the jars of Kafka Streams and its test driver. */
@@ -51,7 +51,7 @@ interface Job {
   readonly records: string
 }
 
-/** What Kafka Streams makes of random records. */
+/** Runs Kafka Streams on random records, and returns its results. */
 function record({ topology, seed, records }: Job): Recording {
   const file = join(CACHE, `results-${process.pid}-${threadId}.json`)
   try {

@@ -1,24 +1,23 @@
-// An application with every kind of state, and records for it. It may use only what the first release of streams has.
+// An application that uses every kind of state, and its input. It may use only APIs from the first streams release.
 import type * as client from '@millrace/client'
 import type * as streams from '@millrace/streams'
 
-/** The packages of some version. */
+/** The streams API of a released or current version. */
 export type Library = typeof streams & Pick<typeof client, 'json'>
 
 export type Input = readonly [topic: string, key: string, value: number | string, minute: number]
 
-/** The hour for which the manual asks. */
+/** The start of event time. This is the hour that the manual's queries use. */
 const START = Date.UTC(2026, 0, 1, 10)
 
-/** How many steps have results after all records. */
+/** The number of steps that have produced results once all records are processed. */
 export const STEPS = 14
 
-/** The time of a record. */
 export function timeOf([, , , minute]: Input): number {
   return START + minute * 60_000
 }
 
-/** For the released version. */
+/** The input that the released version processes before the upgrade. */
 export const BEFORE: readonly Input[] = [
   ['rates', 'ada', 100, 0],
   ['cities', 'rome', 'Italy', 1],
@@ -29,7 +28,10 @@ export const BEFORE: readonly Input[] = [
   ['events', 'ada', 2, 6],
 ]
 
-/** For the current version. Each step needs its earlier state for them, and the last ones end all windows and timers. No result depends on the order of the topics. */
+/**
+ * The input that is processed after the upgrade. It depends on every step's earlier state, and its last records close
+ * all windows and fire all timers. The results do not depend on how the topics interleave.
+ */
 export const AFTER: readonly Input[] = [
   ['events', 'ada', 6, 7],
   ['refunds', 'bob', 3, 8],
@@ -39,12 +41,15 @@ export const AFTER: readonly Input[] = [
   ['refunds', 'zoe', 1, 500],
 ]
 
-/** All its topics begin with its name. Each result goes to `NAME-results`, with the name of its step. */
+/**
+ * Builds the application. Its topics are prefixed with `name`, and each result goes to `NAME-results` tagged with its
+ * step.
+ */
 export function everyState(
   { streams: create, json, avg, collect, count, max, sum }: Library,
   name: string,
 ): streams.App {
-  // The clock must close nothing, however slow the machine is.
+  // Use a long idle timeout, so that no window closes early on a slow machine.
   const app = create(name, { idle: '1h' })
   const numbers = (topic: string): streams.Stream<string, number> =>
     app.stream(`${name}-${topic}`, { value: json<number>() }) as streams.Stream<string, number>

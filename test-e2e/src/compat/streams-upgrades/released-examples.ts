@@ -1,17 +1,17 @@
-// The programs that a release shows, in a directory where their imports lead to the current packages.
+// Runs a release's example programs from a directory in which their imports resolve to the current packages.
 import { cpSync, globSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 
 export const EXAMPLES = 'packages/sdk/streams/examples'
 
-/** Stands in for the language model of one example, which is too large for a test: it knows two words of each team. */
+/** A stub for an example's language model, which is too large for a test. It recognizes two keywords per team. */
 const MODEL = `const TEAMS = [/invoice|paid/, /parcel|sent/, /broken|lid/]
 export const pipeline = async () => async (texts) => ({
   tolist: () => texts.map((text) => TEAMS.map((team) => Number(team.test(text)))),
 })`
 
-/** What the pieces of code in the manual assume to be defined. */
+/** The variables that the manual's code snippets expect to be defined. */
 export type Globals = Readonly<Record<string, unknown>>
 
 /** Copies the examples of a release into a directory. */
@@ -23,7 +23,7 @@ export function copyExamples(examples: string, directory: string): void {
   writeFileSync(join(model, 'index.js'), MODEL)
 }
 
-/** The pieces of code in the manual of a checkout, without their imports. Files of the examples are left out. */
+/** Returns the code snippets in a checkout's manual, without their imports. Skips those that quote example files. */
 export function manualCode(checkout: string): string[] {
   const pages = globSync(['docs/streams*.md', 'docs/streams/*.md'], { cwd: checkout }).map((page) =>
     readFileSync(join(checkout, page), 'utf8'),
@@ -33,7 +33,7 @@ export function manualCode(checkout: string): string[] {
   )
 }
 
-/** Writes pieces of the manual into a file, one after the other, and runs them. They use only the given globals. */
+/** Concatenates snippets from the manual into a file, and runs it with the given globals. */
 export async function runCode(file: string, pieces: readonly string[], globals: Globals): Promise<void> {
   const names = Object.keys(globals).join(', ')
   writeFileSync(file, `export default async ({ ${names} }) => {\n${pieces.join('')}}\n`)

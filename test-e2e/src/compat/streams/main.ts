@@ -54,7 +54,7 @@ class Application extends KillableProcess {
   }
 }
 
-/** Writes the records evenly over the time of the kills. Returns how often each word was written. */
+/** Spreads the input records evenly over the period of the kills, and counts how often each word was written. */
 class Input {
   readonly expected = new Map<string, number>()
   written = 0

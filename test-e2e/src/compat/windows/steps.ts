@@ -14,10 +14,10 @@ const [port = '', ...chosen] = process.argv.slice(2)
 const here = import.meta.dirname
 const bootstrap = [`127.0.0.1:${port}`]
 const RECORDS = 100
-/** Devices, the same in another case, and a name that Windows would shorten. */
+/** Names that Windows treats specially: device names, names that differ only in case, and a trailing dot. */
 const ODD_NAMES = ['con', 'aux.x', 'NUL.1', 'Orders', 'orders', 'end.']
 
-/** A run of the command line. */
+/** One invocation of the CLI. */
 class Command {
   static readonly all: Command[] = []
   private readonly child: ChildProcess
@@ -86,7 +86,7 @@ async function check(client: Client, topic: string, rounds = 1): Promise<void> {
 }
 
 async function checkConsole(url: string, topic: string): Promise<void> {
-  // `fetch` sets an option of its socket that Wine rejects.
+  // Use `get`, because `fetch` sets a socket option that Wine rejects.
   const load = async (path: string): Promise<string> => {
     const [response] = (await once(get(url + path, { agent: false }), 'response')) as [IncomingMessage]
     return textOf(response)

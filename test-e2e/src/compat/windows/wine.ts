@@ -7,10 +7,10 @@ import { homedir } from 'node:os'
 import { basename, join } from 'node:path'
 import { npmInstall } from '../../harness/npm-install.ts'
 
-/** Made by `npm run setup -- wine`. */
+/** The Wine prefix that `npm run setup -- wine` creates. */
 const PREFIX = join(process.env['XDG_CACHE_HOME'] || join(homedir(), '.cache'), 'millrace-tests', 'wine')
 const DRIVE = join(PREFIX, 'drive_c')
-/** Detects a hang. The processes of the steps end with their parent. */
+/** A generous timeout that only detects hangs. The steps' child processes exit with their parent. */
 const TIMEOUT_MS = 800_000
 
 export const HAS_WINE = existsSync(join(DRIVE, 'node.exe'))
@@ -18,7 +18,7 @@ export const HAS_WINE = existsSync(join(DRIVE, 'node.exe'))
 export interface WindowsRun {
   /** The tarball of the package `millrace`. */
   readonly tarball: string
-  /** The names of the steps; all if there is none. */
+  /** The names of the steps to run. An empty list runs all of them. */
   readonly steps: readonly string[]
   /** The first of three free ports. */
   readonly port: number
@@ -32,7 +32,7 @@ export async function runOnWindows({ tarball, steps, port }: WindowsRun): Promis
     await npmInstall(['--os=win32', '--cpu=x64', '--ignore-scripts', tarball], { cwd: project })
     const source = readFileSync(join(import.meta.dirname, 'steps.ts'), 'utf8')
     writeFileSync(join(project, 'steps.js'), stripTypeScriptTypes(source.replaceAll('@millrace/', 'millrace/')))
-    // Node under Wine cannot use a pipe or a terminal of Linux.
+    // Log to a file, because Node under Wine cannot use a Linux pipe or terminal.
     const log = join(project, 'output.txt')
     const output = openSync(log, 'w')
     const args = ['C:\\node.exe', `C:\\${basename(project)}\\steps.js`, String(port), ...steps]

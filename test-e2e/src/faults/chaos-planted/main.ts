@@ -17,26 +17,28 @@ const USAGE = `Plants one bug after the other into the nodes of a cluster, cause
   --bail        exits at the first bug that is not found
 `
 
-/** A slow machine violates these invariants without a bug. */
+/** Timing-dependent invariants, which a slow machine can violate without any bug. */
 const OF_TIME: ReadonlySet<string> = new Set(['no-progress', 'not-whole'])
 const S = 1_000
 const NODES = [1, 2, 3] as const
 
 interface Provoked {
-  /** The name in packages/verify/sim/src/planted. */
+  /** The bug's name in packages/verify/sim/src/planted. */
   readonly bug: string
-  /** The faults that provoke it, again and again. */
+  /** Returns a repeating sequence of the faults that trigger the bug. */
   readonly mixes: () => Iterable<Mix>
 }
 
 const BUGS: readonly Provoked[] = [
   {
-    // The records of the last seconds are on no disk when all nodes lose their power. Nodes that notice it refuse to lead, and the records are unreadable.
+    // A power cut on all nodes loses the last seconds of records. Nodes that detect the loss refuse to lead, so the
+    // records become unreadable.
     bug: 'records are acknowledged before they are synced',
     mixes: () => again((fault) => [fault('power-cut', NODES, { fromMs: 3 * S, forMs: 1 * S })]),
   },
   {
-    // Only the segments have large appends. They skip the journal after a start, when it no longer has the creation of their logs.
+    // Large appends bypass the journal and exist only in segments. That begins after a restart, once the journal no
+    // longer contains the log's creation.
     bug: 'a large append is not synced',
     mixes: () => again((fault) => [fault('power-cut', NODES, { fromMs: 8 * S, forMs: 1 * S })]),
   },
@@ -54,8 +56,9 @@ const BUGS: readonly Provoked[] = [
       }),
   },
   {
-    // The last acknowledgements of a leader reach clients, but no follower learns of them. The second leader dies before a follower has got back what it has
-    // removed, and this follower is the next leader. Late packets make both likely.
+    // This takes two failovers. The first leader acknowledges records but dies before its followers learn the high
+    // watermark. The second dies before a follower has refetched what it truncated, and that follower then leads.
+    // Delayed packets make both likely.
     bug: 'a follower cuts its log at the watermark',
     mixes: () =>
       again((fault, round) => {
@@ -80,7 +83,7 @@ const BUGS: readonly Provoked[] = [
 type Times = Omit<PlannedFault, 'kind' | 'nodes'>
 type Fault = (kind: PlannedFault['kind'], nodes: readonly number[], times: Times) => PlannedFault
 
-/** Repeats faults, each time when all replicas are in sync again. */
+/** Repeats the faults whenever all replicas are back in sync. */
 function* again(faultsOf: (fault: Fault, round: number) => readonly PlannedFault[]): Generator<Mix, never> {
   for (let round = 0; ; round++) {
     const faults = faultsOf((kind, nodes, times) => ({ kind, nodes, ...times }), round)

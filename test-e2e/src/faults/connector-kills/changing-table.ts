@@ -3,18 +3,18 @@ import { connect, type Sql } from '../../harness/databases/connection.ts'
 import { withConnection, type Database } from './databases.ts'
 import type { Change, CommittedChange } from './judge.ts'
 
-/** Rows with the numbers from 1 on change again and again. */
+/** The number of rows that change constantly. Their IDs start at 1. */
 const BUSY_ROWS = 100
 /** Additional rows that never change. They make the snapshot longer. */
 const STILL_ROWS = 600
-/** A transaction has at most one change for so much of the pause after it, so that the rate of changes does not depend on the pause. */
+/** A transaction makes at most `pauseMs / CHANGE_MS` changes, so that the change rate does not depend on the pause. */
 const CHANGE_MS = 5
-/** After this time the pauses grow. Otherwise connectors on a busy machine would fall further and further behind. */
+/** How long changes run at full rate. They then slow down, so that connectors on a busy machine can catch up. */
 const FULL_RATE_MS = 10_000
 
 export interface Changing {
   readonly chance: () => number
-  /** Between two transactions. */
+  /** The pause between two transactions. */
   readonly pauseMs: number
 }
 
@@ -30,8 +30,8 @@ interface RowState {
 }
 
 /**
- * A table whose rows change in transactions. A second table, the journal, gets a row for each change in the same transaction: a program does not know
- * whether the database has committed its last transaction before a kill.
+ * A table whose rows change in transactions. Each change also inserts a row into a journal table in the same
+ * transaction, which shows what was really committed before the database was killed.
  */
 export class ChangingTable {
   readonly name: string
@@ -53,7 +53,7 @@ export class ChangingTable {
       await sql.query(
         `CREATE TABLE ${journal} (entry int PRIMARY KEY, id int NOT NULL, version int NOT NULL, op char(1) NOT NULL)`,
       )
-      // A deletion then has the version of the deleted row.
+      // Log the full old row, so that a delete event includes the row's version.
       if (database.name === 'postgres') await sql.query(`ALTER TABLE ${name} REPLICA IDENTITY FULL`)
       await sql.query(`INSERT INTO ${name} VALUES ${STILL.map(({ id, version }) => `(${id}, ${version})`).join()}`)
     })
@@ -75,13 +75,13 @@ export class ChangingTable {
           await sleep(changing.pauseMs * Math.max(1, (performance.now() - begunMs) / FULL_RATE_MS))
         }
       } catch {
-        // The database was killed. What it has committed is in the journal.
+        // The database was killed. The journal table shows what it committed.
       }
       await sql.close().catch(() => undefined)
     }
   }
 
-  /** All changes that were committed, in their order: those of the table, which begins with rows, and those that the journal has. */
+  /** Returns the committed changes in order, both for the table (including its initial rows) and for its journal. */
   async committed(): Promise<{
     readonly table: readonly CommittedChange[]
     readonly journal: readonly CommittedChange[]
@@ -91,7 +91,7 @@ export class ChangingTable {
     return { table: [...STILL, ...journal], journal }
   }
 
-  /** The rows as they are now: their versions by number. */
+  /** Returns the current version of each row, by ID. */
   async present(): Promise<ReadonlyMap<number, number>> {
     return withConnection(this.database, (sql) => readVersions(sql, this.name))
   }

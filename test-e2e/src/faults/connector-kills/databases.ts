@@ -8,15 +8,16 @@ const ROW_SECONDS = 0.005
 export interface Database {
   readonly name: DatabaseName
   readonly server: TestServer
-  /** Selects the statements that other connections run now. */
+  /** A query that lists the statements that other connections are running. */
   readonly running: string
-  /** The settings of a connector that reads the changes of one table. Its snapshot is so slow that a kill meets it. */
+  /**
+   * Returns the settings of a CDC connector for one table. Its snapshot is slowed down so that a kill can interrupt it.
+   */
   changesOf(table: string): Readonly<Record<string, string>>
-  /** The topic of the table, after the prefix. */
+  /** Returns the table's topic name without the connector's prefix. */
   topicOf(table: string): string
 }
 
-/** Uses a connection, and closes it. */
 export async function withConnection<T>({ name, server }: Database, use: (sql: Sql) => Promise<T>): Promise<T> {
   const sql = await connect(name, server)
   try {
@@ -38,12 +39,12 @@ export function isInSnapshot(database: Database, table: string): Promise<boolean
   )
 }
 
-/** A condition on the time that it takes follows. */
+/** Returns the recognizable part of a table's snapshot query. The caller appends a condition that slows it down. */
 function snapshotQuery(table: string): string {
   return `${table} WHERE 1 = 1 AND`
 }
 
-/** Lets a snapshot read the rows for which a condition is true. */
+/** Returns connector settings that add `condition` to the table's snapshot query. */
 function snapshotOf(table: string, condition: string): Readonly<Record<string, string>> {
   const key = 'snapshot.select.statement.overrides'
   return { [key]: table, [`${key}.${table}`]: `SELECT * FROM ${snapshotQuery(table)} ${condition}` }

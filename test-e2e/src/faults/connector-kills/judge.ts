@@ -1,6 +1,6 @@
 // Compares the changes that a database has committed with those that a topic or a sink has.
 
-/** A change of a row. The versions of a row count from 1, also when it was deleted and inserted again. */
+/** A change to a row. Versions start at 1, and keep counting if the row is deleted and reinserted. */
 export interface Change {
   readonly id: number
   readonly version: number
@@ -11,7 +11,7 @@ export interface CommittedChange extends Change {
 }
 
 export interface SeenChange extends Change {
-  /** The row as a snapshot found it. It stands for the earlier changes of the row, too. */
+  /** Whether the row came from a snapshot, in which case it also covers the row's earlier changes. */
   readonly isSnapshot: boolean
 }
 
@@ -20,11 +20,11 @@ export interface Verdict {
   readonly outOfOrder: readonly string[]
   /** Changes that the database has not committed. */
   readonly invented: readonly string[]
-  /** The number of duplicate changes. Rows that a second snapshot has read do not count. */
+  /** The number of duplicate changes, excluding rows from a repeated snapshot. */
   readonly repeated: number
 }
 
-/** The last version of each row, with its number as the key. */
+/** Returns the last version of each row, by ID. */
 function lastVersions(changes: readonly Change[]): Map<number, number> {
   const last = new Map<number, number>()
   for (const { id, version } of changes) last.set(id, Math.max(version, last.get(id) ?? 0))
@@ -32,8 +32,8 @@ function lastVersions(changes: readonly Change[]): Map<number, number> {
 }
 
 /**
- * `committed` are the changes in the order of their commits, `seen` in the order in which a reader gets them. Changes may be replayed after a restart, but
- * then all after them are replayed, too.
+ * Compares `committed` (in commit order) with `seen` (in read order). A restart may replay a change, but must then
+ * replay all later ones too.
  */
 export function judge(committed: readonly CommittedChange[], seen: readonly SeenChange[]): Verdict {
   const last = lastVersions(committed)
@@ -54,7 +54,7 @@ export function judge(committed: readonly CommittedChange[], seen: readonly Seen
   }
 }
 
-/** How many changes only a snapshot has: those before the first one that was streamed. */
+/** Returns the number of changes before the first streamed one, which only the snapshot covers. */
 function startOfStream(committed: readonly CommittedChange[], seen: readonly SeenChange[]): number {
   if (!seen.some(({ isSnapshot }) => isSnapshot)) return 0
   const nameOf = ({ id, version }: Change): string => `${id}:${version}`
@@ -66,7 +66,7 @@ function startOfStream(committed: readonly CommittedChange[], seen: readonly See
 interface CommittedRow {
   readonly id: number
   readonly last: number
-  /** Its last change before the streamed ones; null if there was none. */
+  /** The row's last change before streaming began, or null if there was none. */
   readonly atStart: CommittedChange | null
   readonly isDeletedLater: boolean
 }
@@ -82,7 +82,7 @@ function judgeRow({ id, last, atStart, isDeletedLater }: CommittedRow, seen: rea
   })
   const missing = numbers((atStart?.version ?? 0) + 1, last).filter((version) => !versions.has(version))
   return {
-    // The row may be deleted when an interrupted snapshot begins again.
+    // A row that is deleted later may be missing, because an interrupted snapshot can restart after the deletion.
     lost: [...(isDeletedLater || isRight(atStart, seen) ? [] : [atStart?.version ?? 0]), ...missing].map(name),
     outOfOrder: outOfOrder.map(({ version }) => name(version)),
     invented: [...versions].filter((version) => version > last).map(name),
@@ -90,7 +90,10 @@ function judgeRow({ id, last, atStart, isDeletedLater }: CommittedRow, seen: rea
   }
 }
 
-/** Whether a reader of the snapshot knows the row, or knows that it was deleted: it must not have it from an earlier snapshot. */
+/**
+ * Whether the snapshot rows match the row's state when streaming began. A deleted row must not linger from an earlier
+ * snapshot.
+ */
 function isRight(atStart: CommittedChange | null, seen: readonly SeenChange[]): boolean {
   if (atStart === null) return true
   const rows = seen.filter(({ isSnapshot }) => isSnapshot)

@@ -3,31 +3,31 @@ import { waitFor } from '../../harness/cluster/cluster-view.ts'
 import { type Outcome, type PipelineOptions, Pipelines } from './pipelines.ts'
 import type { Part, Fixture } from './scene.ts'
 
-/** What the connectors do when a part is killed: read the first rows, read changes, and send files in parts. */
+/** The connector activities that a kill can interrupt: the snapshot, change streaming and multipart uploads. */
 export const PHASES = ['snapshot', 'stream', 'upload'] as const
 export type Phase = (typeof PHASES)[number]
 
 export interface Kill extends Outcome {
-  /** What was under way. */
+  /** The activities that were in progress at the kill. */
   readonly phases: readonly Phase[]
 }
 
 const START_MS = 120_000
-/** The longest pause between the beginning of a snapshot and the kill. A snapshot takes more than twice as long. */
+/** The maximum delay from the start of a snapshot to the kill. A snapshot takes more than twice as long. */
 const MOMENT_MS = 1_500
 const UPLOAD_MS = 1_000
 const POLL_INTERVAL_MS = 100
-/** The rows keep changing for this time after the part is back. */
+/** How long the rows keep changing after the killed process is back. */
 const AFTERWARDS_MS = 500
 
 /**
- * Kills parts while some pipelines read changes and others their first rows. These read changes at the next kill, so that each pipeline sees two of them before
- * it is judged.
+ * Kills processes while one set of pipelines is streaming and another is taking its snapshot. Each set goes through two
+ * kills, first during its snapshot and then while streaming, before it is checked.
  */
 export class KillSeries {
   private readonly fixture: Fixture
   private readonly options: PipelineOptions
-  /** Those that read changes, and those that read their first rows. */
+  /** The running pipelines: the set that is streaming, then the set that is taking its snapshot. */
   private open: Pipelines[] = []
 
   constructor(fixture: Fixture, options: PipelineOptions) {
@@ -35,7 +35,9 @@ export class KillSeries {
     this.options = options
   }
 
-  /** Kills a part at a random moment. Resolves with what is found in the pipelines that have seen their second kill. */
+  /**
+   * Kills a process at a random moment, and returns the results of the pipelines for which this was the second kill.
+   */
   async kill(part: Part): Promise<Kill> {
     const { fixture } = this
     const older = this.open[0] ?? (await this.begin())
@@ -51,14 +53,14 @@ export class KillSeries {
     return { ...outcome, phases }
   }
 
-  /** Judges the last pipelines, too. */
+  /** Finishes and checks the remaining pipelines. */
   async end(): Promise<Outcome> {
     const outcome = await (this.open[0] as Pipelines).finish()
     this.open.shift()
     return outcome
   }
 
-  /** Ends the changes, also after an error. */
+  /** Stops changing the tables. Safe to call after an error. */
   async stop(): Promise<void> {
     await Promise.all(this.open.map((pipelines) => pipelines.stop()))
   }
@@ -70,7 +72,10 @@ export class KillSeries {
     return pipelines
   }
 
-  /** Resolves in the midst of a snapshot, and while a file is sent in parts, which is the case for about half of the time. Returns what is under way then. */
+  /**
+   * Waits until both a snapshot and a multipart upload are in progress, and returns the active phases. Uploads run
+   * about half of the time.
+   */
   private async untilMoment(newer: Pipelines): Promise<readonly Phase[]> {
     const { bucket } = this.fixture
     const poll = async (isTrue: Promise<boolean>): Promise<true | null> => {

@@ -22,11 +22,11 @@ const { values: options } = program(USAGE, {
   seed: '1',
 })
 
-/** What the kills of a part have found. */
+/** The results of killing one kind of process. */
 interface Tally {
   readonly part: Part
   readonly kills: Kill[]
-  /** What the pipelines have found that were open after the last kills. */
+  /** The results of the pipelines that were still running after the last kill. */
   readonly rest: Outcome[]
 }
 
@@ -41,7 +41,7 @@ interface Plan {
   readonly databases: readonly DatabaseName[]
 }
 
-/** Null if an option is invalid. */
+/** Builds the plan from the options, or returns null if one is invalid. */
 function planned(): Plan | null {
   const names = options.databases.split(',')
   const databases = names.flatMap((name) => DATABASES.find((one) => one === name) ?? [])
@@ -82,13 +82,13 @@ async function run({ rounds, seed, tallies, databases }: Plan): Promise<boolean>
   return isGood
 }
 
-/** Whether this many kills have met each phase. */
+/** Whether each phase has been interrupted by at least `rounds` kills. */
 function isDone(tally: Tally, rounds: number): boolean {
   return PHASES.every((phase) => countOf(tally, phase) >= rounds)
 }
 
 interface Killing {
-  /** This many kills have to meet each phase. After twice as many it is given up. */
+  /** The number of kills that must interrupt each phase. The run gives up after twice as many in total. */
   readonly enough: number
   readonly isExact: boolean
   readonly seed: number

@@ -31,31 +31,31 @@ export function sumOf(outcomes: readonly Outcome[]): Outcome {
   }
 }
 
-/** Each record of one topic is padded by this much, so that its files need multipart uploads, whose parts have at least 5 MB. */
+/** Padding for the records of one topic, so that its files exceed 5 MB and need multipart uploads. */
 const PADDING = 'x'.repeat(50_000)
 const PARTITIONS = 3
 /** The schema for the tables that the JDBC sink writes. */
 const COPIES = 'copies'
 const START_MS = 120_000
-/** How long the rest may take after the last change. */
+/** The time that the pipelines have to catch up after the last change. */
 const FINISH_MS = 240_000
 const POLL_INTERVAL_MS = 100
-/** This many faults of a kind are described. */
+/** The maximum number of problems of each kind to report. */
 const SHOWN = 5
 
 let count = 0
 
-/** A topic with the changes of a table, and who must have them. */
+/** A table's change topic, and the sinks that must receive its changes. */
 interface Pipeline {
   readonly table: ChangingTable
   readonly reading: TopicReader
-  /** The copy of the table that the JDBC sink writes; null for a journal, of which there is none. */
+  /** The table that the JDBC sink writes, or null for a journal table, which is not copied. */
   readonly copy: string | null
 }
 
 /**
- * Connectors that copy the changes of new tables, one in each database, into topics, files and other tables: by the log of the database, which begins with a
- * snapshot, and by query.
+ * Connectors that copy one new table per database into topics, files and other tables. They use both log-based CDC,
+ * which starts with a snapshot, and polling queries.
  */
 export class Pipelines {
   private readonly fixture: Fixture
@@ -64,7 +64,7 @@ export class Pipelines {
   private readonly number = ++count
   private readonly connectors: string[] = []
   private readonly tables: readonly ChangingTable[]
-  /** Ends the changes; null while there are none. */
+  /** Stops the table changes, or null if they are not running. */
   private ending: AbortController | null = null
   private changing: readonly Promise<void>[] = []
   private all: readonly Pipeline[] = []
@@ -75,7 +75,7 @@ export class Pipelines {
     this.tables = fixture.databases.map((database) => new ChangingTable(database, this.number))
   }
 
-  /** Creates the tables, which change from now on, and the connectors. */
+  /** Creates the tables and connectors, and starts changing the tables. */
   async begin(): Promise<void> {
     await Promise.all(this.tables.map((table) => table.create()))
     this.change()
@@ -89,13 +89,13 @@ export class Pipelines {
     this.changing = this.tables.map((table) => table.change(this.options, signal))
   }
 
-  /** Whether a database is sending its first rows. */
+  /** Whether a snapshot is running in any database. */
   async areInSnapshot(): Promise<boolean> {
     const found = await Promise.all(this.tables.map(({ database, name }) => isInSnapshot(database, name)))
     return found.includes(true)
   }
 
-  /** Resolves when all snapshots are complete and further changes come. */
+  /** Resolves when all snapshots are complete and changes are streaming. */
   async streaming(): Promise<void> {
     const counts = new Map(this.all.map(({ reading }) => [reading, reading.changes.length]))
     const isStreaming = ({ reading: { changes }, reading }: Pipeline): boolean =>
@@ -103,7 +103,7 @@ export class Pipelines {
     await waitFor('changes are read', START_MS, () => (this.all.every(isStreaming) ? true : null))
   }
 
-  /** Ends the changes of the tables. */
+  /** Stops changing the tables. */
   async stop(): Promise<void> {
     this.ending?.abort()
     await Promise.all(this.changing)
@@ -194,7 +194,7 @@ export class Pipelines {
     }
   }
 
-  /** Reads the journal by query. */
+  /** Returns the settings of a JDBC source that polls the journal table. */
   private journalSource({ journal, database }: ChangingTable): Readonly<Record<string, string>> {
     return {
       'connector.class': 'jdbc-source',
@@ -251,7 +251,7 @@ export class Pipelines {
     return outcomeOf({ committed, verdicts, differences, late, topic: reading.topic, isExact })
   }
 
-  /** The rows of the copy that are not as those of the table. */
+  /** Describes the rows that differ between the table and its copy. */
   private async differences(table: ChangingTable, copy: string): Promise<readonly string[]> {
     const present = await table.present()
     const copied = await withConnection(this.copiesDatabase, (sql) => readVersions(sql, copy))
@@ -275,7 +275,7 @@ function copyOf({ name }: ChangingTable): string {
   return `${COPIES}.${name}`
 }
 
-/** A slot is in use until the task of the deleted connector has ended. */
+/** Drops the replication slot, which stays in use until the deleted connector's task has stopped. */
 async function dropSlot({ database, name }: ChangingTable): Promise<void> {
   if (database.name !== 'postgres') return
   const text = `SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = '${name}'`
@@ -285,7 +285,7 @@ async function dropSlot({ database, name }: ChangingTable): Promise<void> {
 interface Evidence {
   readonly committed: readonly CommittedChange[]
   readonly verdicts: Readonly<Record<'topic' | 'files', Verdict>>
-  /** Between the table and its copy. */
+  /** The differences between the table and its copy. */
   readonly differences: readonly string[]
   /** The conditions that timed out. */
   readonly late: readonly string[]

@@ -7,7 +7,7 @@ import { type DatabaseName } from '../../harness/databases/connection.ts'
 import { FEW_PARTITIONS } from '../../harness/databases/small-cluster.ts'
 import { type Database, startDatabase } from './databases.ts'
 
-/** What is killed. `database` stands for all databases of the run. */
+/** The processes that can be killed. `database` means all databases of the run. */
 export const PARTS = ['worker', 'database', 'broker', 's3'] as const
 export type Part = (typeof PARTS)[number]
 
@@ -37,7 +37,7 @@ export class Fixture {
     const cluster = started.adopt(await ProcessCluster.start(BROKERS, lines), (one) => one.stop())
     const bucket = started.adopt(await Bucket.start(), (one) => one.close())
     const databases: Database[] = []
-    // One after the other, so that no two take the same free port.
+    // Start the databases sequentially, so that they do not pick the same free port.
     for (const name of names)
       databases.push(started.adopt(await startDatabase(name), ({ server }) => server[Symbol.asyncDispose]()))
     const worker = await KillableWorker.create(cluster.directory)
@@ -55,7 +55,7 @@ export class Fixture {
     return this.worker.ask(method, path, body)
   }
 
-  /** Kills a part and starts it again after a pause. */
+  /** Kills one of the `PARTS` and restarts it after a pause. */
   async kill(part: Part, chance: () => number): Promise<void> {
     if (part === 'worker') await this.killProcess(this.worker.process, chance() * 1_000)
     else if (part === 'broker') {
@@ -69,7 +69,7 @@ export class Fixture {
     }
   }
 
-  /** With `keep` the logs remain. */
+  /** Stops everything. If `keep` is set, the logs are not deleted. */
   async stop(keep: boolean): Promise<void> {
     await this.client.close()
     await this.worker.process.kill('SIGKILL')

@@ -17,13 +17,13 @@ interface Value extends Partial<RowOfTable> {
 export function parseChange(json: string): SeenChange {
   const { op, before, after, id, version } = JSON.parse(json) as Value
   if (id !== undefined && version !== undefined) return { id, version, isSnapshot: false }
-  // A deletion is a version of its own.
+  // A deletion counts as a new version of the row.
   if (after) return { id: after.id, version: after.version, isSnapshot: op === 'r' }
   if (before) return { id: before.id, version: before.version + 1, isSnapshot: false }
   throw new Error(`a record without a row: ${json.slice(0, 200)}`)
 }
 
-/** Reads the changes in a topic from its beginning on, while more of them come. */
+/** Continuously reads the changes in a topic, starting at the beginning. */
 export class TopicReader {
   readonly topic: string
   readonly changes: SeenChange[] = []
@@ -34,7 +34,7 @@ export class TopicReader {
     this.topic = topic
     this.consumer = client.consumer({ assign: [{ topic }], key: text, value: text })
     this.reading = this.read()
-    // `close` reports an error.
+    // Avoid an unhandled rejection. `close` rethrows the error.
     this.reading.catch(() => undefined)
   }
 

@@ -1,4 +1,5 @@
-// Runs random programs in every way to consume, on Millrace, Apache Kafka or an imitation of a managed service, and checks the consumer contract.
+// Checks the consumer contract with random programs in every consumption mode, on Millrace, Apache Kafka or an
+// imitation of a managed service.
 // Takes ten minutes. Apache Kafka needs Java and KAFKA_LIBS.
 import type { ConnectionOptions } from '@millrace/client'
 import { createTestCluster, type TestClusterOptions } from '@millrace/testing'
@@ -28,7 +29,7 @@ interface Cluster {
 
 interface Target {
   readonly start: () => Promise<Cluster>
-  /** What needs an API that the cluster does not have. */
+  /** The modes and events to skip, because they need an API that the cluster lacks. */
   readonly unsupported: readonly (Mode | ProgramEvent)[]
 }
 
@@ -52,7 +53,8 @@ const cli = program(USAGE, {
 })
 
 function startTestCluster(options: TestClusterOptions): Promise<Cluster> {
-  // MSK's imitation limits new connections. With its usual sessions of 3 s, the applications can do little but reconnect.
+  // Lengthen the SASL sessions. The MSK imitation rate-limits new connections, so with its usual 3 s sessions the
+  // applications would mostly be reconnecting.
   const properties = { ...PROGRAM_PROPERTIES, 'connections.max.reauth.ms': '10000' }
   return createTestCluster({ ...options, nodes: cli.whole('nodes', 1), properties })
 }

@@ -123,7 +123,7 @@ async function tryClient(cluster: ProcessCluster, name: ClientName, count: numbe
   const { values: read, reader } = await readBack(cluster.bootstrap, name, 0)
   const { lost, repeated, outOfOrder } = compare(writer.acknowledged, read, writer.prefix)
   const pauses = kills.map(({ pauseMs }) => pauseMs)
-  // The writer sends failed records again with kafkajs, but kcat does not report which record failed.
+  // The kafkajs writer retries failed records. The kcat writer cannot, because kcat does not say which record failed.
   const givenUp = name === 'kafkajs' ? 0 : writer.failures
   return {
     client: name,

@@ -3,14 +3,14 @@ import type { Application, Stage } from './stage.ts'
 
 export interface Incident {
   readonly name: string
-  /** The broker, client or group that it affects. */
+  /** The broker, client or group that the incident affects. */
   readonly subject: string
   /** Matches the message with which `doctor` names the cause and the subject. */
   readonly expected: RegExp
   set(stage: Stage, state: 'on' | 'off'): unknown
 }
 
-/** The outage comes last, because its retries wait for minutes after it has ended. */
+/** Lists the incidents. The outage comes last, because its retry backoff lasts for minutes afterwards. */
 export function listIncidents(broker: number, application: Application): readonly Incident[] {
   const { producer, topic, group } = application
   const ofBroker = (name: string, fault: NodeFault, expected: string): Incident => ({

@@ -22,7 +22,7 @@ Under a healthy load, doctor must report nothing. For each incident it must name
 
 const DEADLINE_MS = 60_000
 const HEALTHY_MS = 45_000
-/** The brokers report on this much of the past. */
+/** The period that the brokers' diagnostics cover. */
 const SPAN_MS = 30_000
 const POLL_MS = 8_000
 
@@ -44,7 +44,10 @@ interface Outcome {
   readonly findings: readonly string[]
 }
 
-/** Runs doctor until it has the wanted findings, or the time is over. The free space of this machine does not count. */
+/**
+ * Runs `doctor` until it reports the expected findings or the time is up. Ignores findings about this machine's free
+ * space.
+ */
 async function watch(
   { cluster }: Stage,
   ms: number,
@@ -68,7 +71,7 @@ async function checkHealthy(stage: Stage): Promise<Outcome> {
   return { name: 'healthy', passed: seen.findings.length === 0 && stage.acknowledged > 0, ...seen }
 }
 
-/** The findings of an incident must disappear after it. */
+/** Checks that `doctor` stops reporting an incident once it is over. */
 async function checkRecovery(stage: Stage): Promise<Outcome> {
   await sleep(SPAN_MS - POLL_MS)
   const { seconds, findings } = await watch(stage, DEADLINE_MS, (found) => found.length === 0)

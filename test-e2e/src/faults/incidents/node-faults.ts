@@ -1,5 +1,5 @@
-// Each node loads this with `--import`. At SIGUSR2 it reads the name of a fault from the file `server.properties.fault`
-// beside its settings. The faults lie below the node's code, need no root, and use no CPU time.
+// Injects faults into a node, which preloads this file with `--import`. On SIGUSR2, it reads the fault's name from
+// `server.properties.fault`. The faults act below the node's own code, and need neither root nor CPU time.
 import { subscribe } from 'node:diagnostics_channel'
 import fs from 'node:fs'
 import type { Duplex } from 'node:stream'

@@ -40,7 +40,7 @@ export class Stage {
     this.operator = this.connect('operator')
   }
 
-  /** With a port, node 1 serves the console. */
+  /** Prepares the cluster. If `consolePort` is given, node 1 serves the console on it. */
   static async prepare(consolePort: number | undefined): Promise<Stage> {
     const cluster = await ProcessCluster.prepare(BROKERS.length, SETTINGS, {
       ...MILLRACE,
@@ -74,7 +74,7 @@ export class Stage {
     await this.cluster.stop()
   }
 
-  /** The clients log nothing, because that would give away the incident of a drill. */
+  /** Creates a client that logs nothing, so that it does not give away a drill's hidden incident. */
   private connect(clientId: string): Client {
     const client = createClient({ bootstrap: this.cluster.bootstrap, clientId, logger: SILENT })
     this.clients.push(client)

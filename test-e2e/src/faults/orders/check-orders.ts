@@ -1,21 +1,21 @@
-// Reports what went wrong when a group handled orders. Each of these is a fault:
+// Checks how a group handled orders, and reports these faults:
 //
-// lost              An acknowledged order was never handled.
-// committed early   An offset was committed although an order below it had not been handled yet.
-// out of order      An order was begun before the previous order of its customer was handled for the first time; or the orders of a customer
-//                   did not follow each other while a worker kept its partitions.
-// handled too late  An order was begun when the group had committed it already.
+// - lost: an acknowledged order was never handled.
+// - committed early: an offset was committed before all orders below it were handled.
+// - out of order: an order was started before the customer's previous order was first handled, or a worker handled a
+//   customer's orders out of sequence within one assignment.
+// - handled too late: an order was started after the group had committed it.
 //
-// So an order may be repeated only while it is uncommitted, and only by a worker that has got its partition anew.
+// So an order may be repeated only while it is uncommitted, and only after its partition is reassigned.
 import type { SeenCommit } from '../../harness/cluster/members/commit-monitor.ts'
 import type { Handling, Order } from './handlings.ts'
 
 export interface History {
   /** The orders that the cluster acknowledged. */
   readonly acknowledged: readonly Order[]
-  /** For each worker what it handled, in the order of the ends. */
+  /** The orders that each worker handled, in order of completion. */
   readonly handlings: readonly (readonly Handling[])[]
-  /** For each partition the committed offsets, in the order of time. */
+  /** The committed offsets of each partition, in chronological order. */
   readonly commits: ReadonlyMap<number, readonly SeenCommit[]>
 }
 
@@ -34,7 +34,7 @@ export interface Verdict {
   readonly handledTooLate: readonly string[]
 }
 
-/** The first start and the first end of the handlings of an order. They can belong to different handlings. */
+/** The earliest start and the earliest end of handling an order, which may come from different attempts. */
 interface First {
   startedMs: number
   endedMs: number
@@ -102,7 +102,9 @@ function committedEarly(byPosition: ReadonlyMap<string, First>, commits: History
   return early
 }
 
-/** Orders that were begun before the previous one of their customer was handled. Lost orders are not counted here again. */
+/**
+ * Finds orders that were started before the customer's previous order was handled. Lost orders are reported separately.
+ */
 function begunTooEarly(all: readonly Handling[], byOrder: ReadonlyMap<string, First>): string[] {
   const numbers = new Map<string, Set<number>>()
   for (const { customer, number } of all)
@@ -116,7 +118,7 @@ function begunTooEarly(all: readonly Handling[], byOrder: ReadonlyMap<string, Fi
   })
 }
 
-/** Orders of a worker that did not follow the previous one of their customer, within one assignment. */
+/** Finds orders that a worker handled out of sequence for their customer, within one assignment. */
 function unordered(handlings: readonly Handling[]): string[] {
   const last = new Map<string, Handling>()
   return handlings
@@ -129,7 +131,7 @@ function unordered(handlings: readonly Handling[]): string[] {
     .map(describe)
 }
 
-/** Whether the group had committed the order before it was begun. */
+/** Whether the group had committed the order before its handler started. */
 function isCommitted({ offset, startedMs }: Handling, commits: readonly SeenCommit[]): boolean {
   const before = commits.findLast(({ atMs }) => atMs < startedMs)
   return before !== undefined && offset < before.offset

@@ -13,11 +13,11 @@ export interface Handling extends Order {
   readonly offset: number
   readonly startedMs: number
   readonly endedMs: number
-  /** The process that handled it, and how often the group had assigned partitions to it. */
+  /** Identifies the assignment: the worker process, and how many assignments it had received. */
   readonly assignment: string
 }
 
-/** Used by the worker. */
+/** Appends a worker's handled orders to its file. */
 export class HandlingsWriter {
   private readonly file: number
 
@@ -31,7 +31,7 @@ export class HandlingsWriter {
   }
 }
 
-/** Returns the handlings of a worker in the order of their ends. */
+/** Returns the orders that a worker handled, in order of completion. */
 export function readHandlings(path: string): Handling[] {
   if (!existsSync(path)) return []
   const lines = readFileSync(path, 'utf8').split('\n').slice(0, -1)

@@ -21,7 +21,7 @@ const { values, say } = program(USAGE, {
 const BROKERS = 3
 const WORKERS = 3
 const ORDERS_A_MINUTE = 10_000
-/** Short, so that the partitions of a killed worker are soon read by others. It is the minimum that Kafka allows for classic groups. */
+/** The shortest session timeout that Kafka allows for classic groups, so that a killed worker is replaced quickly. */
 const SESSION_MS = 6_000
 const SETTINGS = [
   `group.consumer.min.session.timeout.ms=${SESSION_MS}`,
@@ -29,7 +29,7 @@ const SETTINGS = [
   'group.consumer.min.heartbeat.interval.ms=1000',
   'group.consumer.heartbeat.interval.ms=1000',
 ]
-/** This many faults of a kind are printed. */
+/** The maximum number of faults of each kind to print. */
 const SHOWN = 10
 
 function positive(name: string, text: string): number {

@@ -10,12 +10,12 @@ export interface WorkerOptions {
   readonly group: string
   readonly topic: string
   readonly sessionMs: number
-  /** The file for the handlings. */
+  /** The file in which handled orders are recorded. */
   readonly file: string
 }
 
 export interface OrderCallbacks {
-  /** The group has assigned partitions to this worker. */
+  /** Called when the group assigns partitions to this worker. */
   assigned(): void
   /** Resolves when the order is handled. */
   handle(position: { readonly partition: number; readonly offset: number }, order: Order): Promise<void>
@@ -24,7 +24,7 @@ export interface OrderCallbacks {
 /** Reads orders until the process ends. Rejects when the client gives up. Loads only its own client, so that a worker starts quickly. */
 type Consume = (options: WorkerOptions, ends: OrderCallbacks) => Promise<void>
 
-/** Records that a worker handles at the same time. */
+/** The number of records that a worker handles concurrently. */
 const CONCURRENCY = 16
 
 const consumeByMillrace: Consume = async ({ bootstrap, group, topic }, ends) => {

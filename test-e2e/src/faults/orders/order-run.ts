@@ -34,16 +34,16 @@ export interface RunOptions {
 export interface Outcome extends Verdict {
   /** How often a client gave up, so that its worker had to be started again. */
   readonly crashes: number
-  /** Descriptions of what else went wrong. */
+  /** Descriptions of any other problems. */
   readonly trouble: readonly string[]
 }
 
-/** The customers order in turn. */
+/** Returns the order with this index. Customers place orders round-robin. */
 function orderOf(index: number): Order {
   return { customer: `customer-${index % CUSTOMERS}`, number: Math.floor(index / CUSTOMERS) }
 }
 
-/** Call `stop` at the end. */
+/** One run of the order workers and their producer. Call `stop` to clean up. */
 export class OrderRun {
   private readonly cluster: ProcessCluster
   private readonly client: Client
@@ -71,7 +71,7 @@ export class OrderRun {
     })
   }
 
-  /** Starts the workers, and the writer when all of them are in the group. Resolves when the first orders are committed. */
+  /** Starts the workers, then the writer once they have all joined. Resolves when the first orders are committed. */
   async begin(): Promise<void> {
     const configs = { 'min.insync.replicas': '2' }
     await this.client.admin.createTopic({ name: TOPIC, partitions: PARTITIONS, replicationFactor: 3, configs })
@@ -95,7 +95,7 @@ export class OrderRun {
     return last.reduce((sum, offset) => sum + offset, 0)
   }
 
-  /** Lets the processes fail, and starts them again. */
+  /** Kills or pauses the fault's processes, and then brings them back. */
   fail(fault: Fault): Promise<void> {
     return inject(fault, this.workers, this.cluster)
   }
@@ -121,7 +121,7 @@ export class OrderRun {
     return { ...verdict, crashes: this.workers.reduce((sum, { crashes }) => sum + crashes, 0), trouble }
   }
 
-  /** Ends all processes but those of the cluster. */
+  /** Stops all processes except the cluster's. */
   async stop(): Promise<void> {
     await Promise.all(this.workers.map((worker) => worker.stop()))
     await this.writer.stop()

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { HandlingsWriter } from './handlings.ts'
 import { CONSUME, type WorkerOptions } from './order-clients.ts'
 
-/** Most orders are quick. The slow ones let others overtake them. */
+/** The handling time of most orders. A few are slower, so that later orders overtake them. */
 const QUICK_MS = 2
 const SLOW_MS = 100
 const SLOW_EVERY = 100
@@ -13,8 +13,8 @@ const options = JSON.parse(process.argv[2] ?? '{}') as WorkerOptions
 const handlings = new HandlingsWriter(options.file)
 let assignments = 0
 
-// The worker pauses itself when it is asked to. A signal from outside can arrive between a client's last check and the first line of the handler, and that
-// record would then look as if the client had handed it out after the pause.
+// The worker sends SIGSTOP to itself on request. An external signal could arrive between the client's last check and
+// the start of the handler, which would look like a delivery after the pause.
 process.on('message', () => process.send?.({ pauses: true }, () => process.kill(process.pid, 'SIGSTOP')))
 
 await CONSUME[options.client](options, {
@@ -26,5 +26,5 @@ await CONSUME[options.client](options, {
     handlings.add({ ...order, partition, offset, startedMs, endedMs: Date.now(), assignment })
   },
 })
-// A consumer that ends without an error has given up, too.
+// The consumer should never stop, so even a clean end counts as a failure.
 process.exit(1)

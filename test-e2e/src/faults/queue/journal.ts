@@ -1,22 +1,22 @@
-// What the workers of a process have done. It is written at once, so that a kill does not lose it.
+// A log of what a process's workers have done. Entries are written immediately, so that they survive a kill.
 import { closeSync, existsSync, fstatSync, openSync, readSync, writeSync } from 'node:fs'
 
-/** A handler has begun or completed a job, or the broker has confirmed that the job is accepted. */
+/** An event for a job: its handler started or finished, or the broker confirmed its acknowledgement. */
 export interface Entry {
   readonly event: 'begun' | 'done' | 'confirmed'
   readonly worker: number
-  /** `partition@offset`. */
+  /** The record's position, as `partition@offset`. */
   readonly position: string
   /** The number of the job; absent in a confirmation. */
   readonly job?: number
-  /** By the monotonic clock, which all processes of a machine share. */
+  /** The time on the monotonic clock, which all processes on a machine share. */
   readonly atUs: number
 }
 
 /** Returns a function that appends an entry with the current time. */
 export function openJournal(path: string): (entry: Omit<Entry, 'atUs'>) => void {
   const file = openSync(path, 'a')
-  // A kill may have left half a line.
+  // Start a new line, because a kill may have left a partial one.
   writeSync(file, '\n')
   return (entry) =>
     void writeSync(file, `${JSON.stringify({ ...entry, atUs: Number(process.hrtime.bigint() / 1_000n) })}\n`)

@@ -1,4 +1,5 @@
-// Workers of a queue do jobs while they and the brokers are killed. Checks that every job is done, and none again after its acknowledgement was confirmed.
+// Kills queue workers and brokers while jobs are processed. Checks that every job is done, and that none is redelivered
+// after its acknowledgement was confirmed.
 // Takes six minutes.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { describeFault, planFaults } from '../../harness/cluster/fault-plan.ts'
@@ -21,7 +22,7 @@ const options = program(USAGE, {
 })
 const { values, say } = options
 
-/** This many faults of a kind are printed. */
+/** The maximum number of faults of each kind to print. */
 const SHOWN = 10
 
 function lines(outcome: Outcome): string[] {

@@ -14,14 +14,14 @@ import { Tally, type Verdict } from './tally.ts'
 import type { WorkerOptions } from './worker-program.ts'
 
 export const BROKERS = 3
-/** Short, so that the jobs of a paused worker soon go to others. */
+/** A short lock duration, so that a paused worker's jobs are redelivered quickly. */
 export const LOCK_MS = 6_000
 export const SETTINGS = [
   ...FEW_INTERNAL_PARTITIONS,
   `group.share.record.lock.duration.ms=${LOCK_MS}`,
   `group.share.session.timeout.ms=${LOCK_MS}`,
   'group.share.heartbeat.interval.ms=1000',
-  // Each kill uses up a delivery of the jobs that the process has.
+  // Raise the limit, because each kill costs the process's jobs one delivery attempt.
   'group.share.delivery.count.limit=10',
 ]
 
@@ -44,11 +44,11 @@ export interface Outcome extends Verdict {
   readonly written: number
   /** How often a worker gave up, so that its process had to be started again. */
   readonly crashes: number
-  /** Descriptions of what else went wrong. */
+  /** Descriptions of any other problems. */
   readonly trouble: readonly string[]
 }
 
-/** Call `stop` at the end. */
+/** One run of the queue workers and their producer. Call `stop` to clean up. */
 export class QueueRun {
   private readonly cluster: ProcessCluster
   private readonly sizes: Sizes
@@ -80,7 +80,7 @@ export class QueueRun {
     })
   }
 
-  /** Starts the workers, and the writer when all of them are in the group. Resolves when the first job is done. */
+  /** Starts the workers, then the writer once they have all joined. Resolves when the first job is done. */
   async begin(): Promise<void> {
     const { admin } = this.client
     const { partitions, workers } = this.sizes
@@ -118,7 +118,7 @@ export class QueueRun {
     return { written: writer.acknowledged.length, ...tally.verdict(writer.acknowledged), crashes, trouble }
   }
 
-  /** Ends all processes but those of the cluster. */
+  /** Stops all processes except the cluster's. */
   async stop(): Promise<void> {
     await Promise.all(this.processes.map((process) => process.stop()))
     await this.writer.stop()

@@ -1,24 +1,26 @@
 import type { Entry } from './journal.ts'
 
-/** What the journals show. */
+/** The result of analyzing the workers' journals. */
 export interface Verdict {
   readonly done: number
-  /** The other acknowledgements lost their response, or their process was killed before it arrived. */
+  /**
+   * The number of confirmed acknowledgements. For the other jobs, the response was lost or the worker was killed first.
+   */
   readonly confirmed: number
   /** How often a job was done once more, which is allowed until its acknowledgement is confirmed. */
   readonly repeated: number
   readonly activeWorkers: number
   readonly neverDone: readonly number[]
-  /** Describes each handler that began, and each acknowledgement that was confirmed, after the first confirmation. */
+  /** Violations: any handler start or second confirmation after a job's acknowledgement was confirmed. */
   readonly doneAgain: readonly string[]
 }
 
 /** Collects the entries of all journals, in any order. */
 export class Tally {
-  /** The numbers of the jobs. */
+  /** The numbers of the completed jobs. */
   readonly done = new Set<number>()
   private readonly workers = new Set<number>()
-  /** The beginnings and confirmations of each record. */
+  /** The handler starts and confirmations of each record. */
   private readonly byPosition = new Map<string, Entry[]>()
   private completions = 0
 

@@ -14,13 +14,14 @@ export interface WorkerOptions {
 }
 
 const QUICK_MS = 5
-/** Some jobs outlast their lock unless it is renewed. */
+/** One in this many jobs is slow enough that its lock must be renewed. */
 const SLOW_EVERY = 5_000
 
 const { bootstrap, group, topic, file, workers, lockMs } = JSON.parse(process.argv[2] ?? '{}') as WorkerOptions
 const note = openJournal(file)
 
-// The process pauses itself, because a signal from outside can arrive between the client's check of a lock and the first line of the handler.
+// The process sends SIGSTOP to itself, because an external signal could arrive between the client's lock check and the
+// start of the handler.
 process.on('message', () => process.send?.({ pauses: true }, () => process.kill(process.pid, 'SIGSTOP')))
 
 async function work(worker: number): Promise<void> {
@@ -40,5 +41,5 @@ async function work(worker: number): Promise<void> {
 }
 
 await Promise.race(workers.map(work))
-// A worker that ends without an error has given up, too.
+// A worker should never stop, so even a clean end counts as a failure.
 process.exit(1)

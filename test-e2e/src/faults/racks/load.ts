@@ -3,7 +3,7 @@ import type { Client, Producer, TopicPartition } from '@millrace/client'
 const TICK_MS = 100
 const DELIVERY_TIMEOUT_MS = 300_000
 
-/** What was written, and what a consumer found of it. */
+/** The result of comparing the written records with those read back. */
 export interface Verdict {
   readonly acknowledged: number
   readonly failed: number

@@ -1,5 +1,5 @@
-// Runs three controllers and twelve brokers in three racks under light load. A rack is killed and returns, and a new
-// broker gets its share without a command. Reports lost records, fenced brokers and the costs of the controller.
+// Runs three controllers and twelve brokers in three racks under light load. A rack is killed and returns, and then a
+// new broker is given replicas automatically. Reports lost records, fenced brokers and the controller's costs.
 // Takes some minutes, and several GB of memory.
 import { sizeText } from '@millrace/base'
 import { cleanAtSignal, exitWith, program } from '../../harness/program.ts'

@@ -1,7 +1,7 @@
-// Loaded before a controller (`node --import`). Measures what it does between two questions of the parent.
+// Preloaded into a controller with `node --import`. Measures its resource use between requests from the parent process.
 import { createImage, decodeBatch, type FollowedImage } from '@millrace/metadata'
 
-/** The costs of a controller since the previous question. */
+/** A controller's resource use since the previous report. */
 export interface Costs {
   readonly cpuMs: number
   readonly residentBytes: number
@@ -11,11 +11,11 @@ export interface Costs {
   readonly records: number
   readonly bytes: number
   readonly changedPartitions: number
-  /** The longest time without a turn of the event loop. It includes the wait for a core. */
+  /** The longest event loop stall, including time spent waiting for a CPU. */
   readonly longestStallMs: number
-  /** The most CPU time that the main thread used without such a turn. */
+  /** The most CPU time that the main thread used without yielding to the event loop. */
   readonly longestBusyMs: number
-  /** A broker for each time that it was fenced. */
+  /** The IDs of the fenced brokers, with one entry per fencing. */
   readonly fenced: readonly number[]
 }
 
@@ -38,7 +38,7 @@ const prototype = Object.getPrototypeOf(createImage()) as {
 const { apply } = prototype
 prototype.apply = function (this: FollowedImage, index, payload) {
   const changes = apply.call(this, index, payload)
-  // The entries are decoded when the period is over, so that counting adds nothing to its costs.
+  // Decode the entries only after the period, so that decoding is not included in the measured costs.
   period.payloads.push(payload.slice())
   period.changedPartitions += changes.partitions.length
   for (const id of changes.brokers)

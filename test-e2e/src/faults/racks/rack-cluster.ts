@@ -26,7 +26,7 @@ const PROBED: NodeProgram = {
 export class RackCluster {
   readonly directory = mkdtempSync(join(tmpdir(), 'millrace-racks-'))
   readonly controllers: readonly NodeProcess[]
-  /** The last one joins later. */
+  /** All brokers. The last one joins the cluster later. */
   readonly brokers: readonly NodeProcess[]
 
   private constructor(ports: readonly number[], settings: readonly string[]) {

@@ -11,12 +11,15 @@ const STEADY_MS = 1_000
 const CONCURRENT_TOPICS = 10
 const PROGRESS_MS = 10_000
 const CALL = { timeoutMs: 120_000 }
-/** The balancer leaves differences of 2% between two brokers, and its leaders may be two such steps apart. */
+/**
+ * The fraction of its fair share that the new broker must reach. The balancer tolerates a 2% difference between
+ * brokers, and up to twice that for leaders.
+ */
 const FAIR = 0.94
 
 type Partition = TopicMetadata['partitions'][number]
 
-/** A record of `__changes`. */
+/** A record of the audit log topic `__changes`. */
 interface Audited {
   readonly changes: readonly {
     readonly name: string
@@ -34,7 +37,7 @@ export interface ScenarioOptions {
   readonly written: number
   readonly rate: number
   readonly killsActive: boolean
-  /** For each event. */
+  /** The time limit for each event. */
   readonly timeoutMs: number
   say(text: string): void
 }
@@ -46,18 +49,18 @@ export interface Event {
   readonly slowestWriteMs: number
   readonly livingFenced: readonly number[]
   readonly costs: Costs & { readonly controller: number }
-  /** Of all nodes; null where the operating system does not tell. */
+  /** The memory of all nodes, or null if the operating system does not report it. */
   readonly clusterBytes: number | null
 }
 
-/** What the new broker has got, and what would be its share. */
+/** The replicas and leaderships that the new broker received, and its fair share of each. */
 export interface Share {
   readonly broker: number
   readonly replicas: number
   readonly fairReplicas: number
   readonly leaders: number
   readonly fairLeaders: number
-  /** Its replicas whose move has a reason in `__changes`. */
+  /** The number of the broker's replicas whose move has a reason in the audit log. */
   readonly explained: number
   /** The partitions with two replicas in one rack. */
   readonly crowded: number
@@ -77,7 +80,7 @@ export class RackScenario {
   private readonly events: Event[] = []
   private load: Load | null = null
 
-  /** The first brokers must have been started. */
+  /** The initial brokers must already be running. */
   constructor(cluster: RackCluster, options: ScenarioOptions) {
     this.cluster = cluster
     this.options = options
@@ -131,7 +134,7 @@ export class RackScenario {
     const costs = await cluster.costs()
     const running = cluster.nodes.filter((node) => node.running)
     const clusterBytes = hasProc ? running.reduce((sum, { pid }) => sum + residentBytes(pid), 0) : null
-    // A killed broker is fenced once; a second time it was alive again.
+    // Each killed broker is expected to be fenced once. Any further fencing hit a live broker.
     const livingFenced = costs.fenced.filter((id, at) => !killed.includes(id) || costs.fenced.indexOf(id) < at)
     this.events.push({ name, tookMs, slowestWriteMs, livingFenced, costs, clusterBytes })
     options.say(`${name} after ${(tookMs / 1000).toFixed(1)} s`)
@@ -158,7 +161,7 @@ export class RackScenario {
     })
   }
 
-  /** The running brokers of a rack, and its controller. */
+  /** Returns the running brokers and the controller of the rack to be killed. */
   private doomedRack(): readonly NodeProcess[] {
     const { cluster, options } = this
     const active = cluster.rackOf(cluster.activeController().id)
@@ -222,7 +225,7 @@ export class RackScenario {
     })
   }
 
-  /** Waits until `missing` returns null, and shows what it returns meanwhile. */
+  /** Polls until `missing` returns null, printing its other results as progress. */
   private async until(pauseMs: number, missing: () => Promise<string | null>): Promise<void> {
     const { timeoutMs } = this.options
     const startMs = performance.now()
@@ -242,7 +245,7 @@ function isInSync({ replicas, isr }: Partition): boolean {
   return isr.length === replicas.length
 }
 
-/** What the run should have shown, but did not. */
+/** Describes the expectations that the run did not meet. */
 export function findProblems({ events, share, records }: Outcome): readonly string[] {
   const fenced = events.flatMap(({ livingFenced }) => livingFenced)
   const checks: readonly (readonly [isMet: boolean, problem: string])[] = [

@@ -11,9 +11,11 @@ import { Sessions } from './sessions.ts'
 import type { Workers } from './workers.ts'
 
 const POLL_INTERVAL_MS = 500
-/** A comparison is expensive, so it is repeated less and less often while nothing changes, but at least after this many polls. */
+/**
+ * The maximum number of polls between comparisons. Comparisons are expensive, so they back off while nothing changes.
+ */
 const MAX_LOOKS_BETWEEN = 16
-/** An endless stream of records is not progress: after this multiple of the timeout, a difference is reported anyway. */
+/** A difference is reported after this many timeouts even if records keep arriving, since they might never stop. */
 const MAX_STABLE_PERIODS = 6
 const SNAPSHOT_LOOKS = 400
 
@@ -33,7 +35,7 @@ export interface WorkPeriod {
   readonly isCalm: () => boolean
 }
 
-/** An application with databases of its own, and the connectors that copy one into the other. */
+/** An application with its own source and target databases, and the connectors between them. */
 export class ApplicationRun {
   readonly options: ApplicationRunOptions
   readonly journal: Journal
@@ -46,7 +48,7 @@ export class ApplicationRun {
   private readonly pauseMs: number
   private isStarted = false
   private hasRaisedLimit = false
-  /** The end of the step or outage that is under way. */
+  /** Resolves when the current step or outage has ended. */
   private turn: Promise<unknown> = Promise.resolve()
 
   private constructor(options: ApplicationRunOptions, topics: readonly string[]) {
@@ -97,7 +99,10 @@ export class ApplicationRun {
     await Promise.all([write().finally(() => ending.abort()), this.connectors.operate(ending.signal)])
   }
 
-  /** Holds the application between two statements, so that it knows what was committed. Its open transactions die with the server. */
+  /**
+   * Runs a database outage between two statements, so that the application knows what was committed. Its open
+   * transactions are lost.
+   */
   outage(during: () => Promise<void>): Promise<void> {
     return this.inTurn(async () => {
       await during()
@@ -105,19 +110,22 @@ export class ApplicationRun {
     })
   }
 
-  /** Locks the target, as a long migration does, so that the sink has records in hand. Resolves with a function that unlocks it. */
+  /**
+   * Locks the target tables, as a long migration would, so that the sink stalls with unwritten records. Returns the
+   * unlock function.
+   */
   async stallSink(): Promise<() => Promise<void>> {
     const { world } = this.options
     const sql = await world.connect('target')
     this.journal.write('-- the target is locked')
-    // The lock is given up if the sink is busy.
+    // Continue without the lock if the sink is using the tables.
     await sql.query(world.dialect.lock(WITH_TARGET)).catch(() => undefined)
     return () => sql.close()
   }
 
   /**
-   * Waits until topics and target have what the source has. Returns the differences if they stay the same for `stableMs`. That time is counted in polls, each with
-   * a response of a worker, so it passes more slowly on a busy machine.
+   * Waits until the topics and the target match the source. Returns any differences that stay unchanged for `stableMs`.
+   * That time is counted in polls of a worker, so it stretches on a busy machine.
    */
   async judge(stableMs: number): Promise<readonly string[]> {
     const { replay, sessions } = this
@@ -151,7 +159,7 @@ export class ApplicationRun {
     await client.admin.deleteTopics(topics.filter((name) => name.startsWith(`${world.name}.`)))
   }
 
-  /** Acts as an operator would whose source has failed at an oversized row. */
+  /** Raises the size limit after the source has failed on an oversized row, as an operator would. */
   private async raiseSizeLimit(failures: readonly string[]): Promise<void> {
     const { client, world } = this.options
     if (this.hasRaisedLimit || !failures.some((failure) => failure.includes('max.message.bytes'))) return
@@ -166,7 +174,10 @@ export class ApplicationRun {
     return done
   }
 
-  /** The snapshot may begin during a commit, and copies may be swapped in as soon as its first rows have come. */
+  /**
+   * Starts the connectors. The snapshot may begin during a commit, and an online schema change may swap tables as soon
+   * as the first rows arrive.
+   */
   private async start(): Promise<void> {
     const { application, draw, options, replay } = this
     await this.others.create()

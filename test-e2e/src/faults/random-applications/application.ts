@@ -5,28 +5,34 @@ import { Replacements } from './replacements.ts'
 import type { Actor, Sessions } from './sessions.ts'
 import { changeTree, createTree, FILES, DIRECTORIES, treeTables } from './tree.ts'
 
-/** Rows have ids below this one, so that statements conflict. */
+/** The exclusive upper bound of row IDs. It is small, so that statements conflict. */
 const IDS = 900
-/** These change in ways that no target could follow. */
+/** Tables that the sink does not copy, because no target table could follow their schema changes. */
 const WITHOUT_TARGET = ['t0', 't1']
 const MIGRATED = [...WITHOUT_TARGET, 't2', 't3']
-/** It has the large values and transactions. A snapshot reads it first, and takes long enough for a migration of the others. */
+/**
+ * The table with large values and transactions. A snapshot reads it first, which leaves time to migrate the other
+ * tables.
+ */
 export const ARCHIVE = 'archive'
-/** Their rows have no key. The first one only grows. */
+/** Two tables without a primary key. `NOTES` is append-only. */
 export const NOTES = 'notes'
 const SCRATCH = 'scratch'
-/** The text of a note whose transaction also has a logical message with its entry. */
+/** The text that marks a `NOTES` row whose transaction also emits a matching logical message. */
 export const ANNOUNCED = 'announced'
 export const CAPTURED = [ARCHIVE, ...MIGRATED, DIRECTORIES, FILES, NOTES, SCRATCH]
 export const WITH_TARGET = CAPTURED.filter((name) => ![...WITHOUT_TARGET, NOTES, SCRATCH].includes(name))
 
 /** What an application knows of its connectors. */
 export interface ConnectorStatus {
-  /** Rows of a snapshot come in no order that foreign keys accept, so tables that have some are written only after it. */
+  /**
+   * Whether the snapshot has finished. Tables with foreign keys are written only afterwards, because snapshot order
+   * would violate those keys.
+   */
   readonly isStreaming: boolean
-  /** What the source does apart from streaming, for the counts. */
+  /** The source's current activity other than streaming, for the statistics. */
   readonly situation: string | null
-  /** A large transaction was committed. */
+  /** Called after a large transaction is committed. */
   expectLoad(): void
 }
 
@@ -40,7 +46,10 @@ export interface ApplicationOptions {
   readonly scale: number
 }
 
-/** In how many of a hundred steps something happens. With the same shares for all seeds, rare combinations would never occur, and one fault would hide the others. */
+/**
+ * Draws the percentage of steps for each kind of action. Fixed percentages would never produce rare combinations, and
+ * one bug would mask the others.
+ */
 function drawHabits(draw: Draw) {
   return {
     alter: pick(draw, [0, 5, 15, 30]),
@@ -54,8 +63,8 @@ function drawHabits(draw: Draw) {
 }
 
 /**
- * Two sessions that write the same tables at random, in transactions with savepoints and rollbacks, and migrate the tables meanwhile. A seed always draws the same
- * habits. Locks decide what other sessions do, so that a run does not repeat exactly.
+ * Two database sessions that randomly write and migrate the same tables, with transactions, savepoints and rollbacks.
+ * The seed determines the mix of actions, but lock timing keeps runs from repeating exactly.
  */
 export class Application {
   private readonly options: ApplicationOptions
@@ -64,7 +73,7 @@ export class Application {
   private readonly migrations: Migrations
   private readonly replacements: Replacements
   private readonly habits: ReturnType<typeof drawHabits>
-  /** Gives notes, temporary tables and large transactions their numbers. */
+  /** A counter for numbering notes, temporary tables and large transactions. */
   private serial = 0
   private hasHugeTransaction: boolean
 
@@ -101,7 +110,7 @@ export class Application {
     }
   }
 
-  /** One statement, or a few that belong together. */
+  /** Runs one statement, or a few related ones. */
   async step(): Promise<void> {
     const { draw, sessions } = this
     const actor = pick(draw, sessions.actors)
@@ -117,7 +126,7 @@ export class Application {
     return migration === null ? this.write(actor, table) : this.migrate(actor, migration)
   }
 
-  /** Begins online schema changes, if the application has this habit. Returns whether it has. */
+  /** Starts online schema changes if this application uses them, and returns whether it does. */
   async beginCopies(): Promise<boolean> {
     if (this.habits.replace === 0) return false
     await this.migrateAll((table) => (table.copy === undefined ? this.replacements.beginCopy(table) : null))
@@ -154,7 +163,7 @@ export class Application {
   private createArchive(): Migration {
     const { dialect } = this.options
     const create = `CREATE TABLE ${ARCHIVE} (id integer PRIMARY KEY, epoch integer NOT NULL, body ${dialect.document.sql})`
-    // PostgreSQL would compress the texts so well that none counts as large.
+    // Disable compression, or PostgreSQL would shrink the texts until none is stored out of line.
     const storage = dialect.hasTransactionalDdl ? [`ALTER TABLE ${ARCHIVE} ALTER body SET STORAGE EXTERNAL`] : []
     const columns = [{ name: 'body', kind: dialect.document, isNullable: true, since: 0 }]
     const next = { name: ARCHIVE, columns, key: ['id'], epoch: 1, hasTarget: true }
@@ -187,7 +196,7 @@ export class Application {
 
   private drawMigration(table: Table): Migration | null {
     const { draw, migrations, replacements } = this
-    // Tools refuse to run beside another migration of the table.
+    // Like the real tools, run no other migration on a table during an online schema change.
     if (table.copy !== undefined) return draw(5) === 0 ? replacements.cutOver(table) : null
     if (this.does('replace')) return replacements.any(table)
     if (this.does('alter')) return migrations.alter(table)
@@ -226,7 +235,7 @@ export class Application {
 
   private some(): string {
     const { draw } = this
-    // A few rows change all the time, so that a write out of order shows.
+    // Update a few hot rows constantly, so that out-of-order writes become visible.
     if (draw(2) === 0) return pick(draw, [`id = ${draw(IDS)}`, `id < ${draw(12)}`])
     const by = 10 + draw(90)
     return `id < ${IDS} AND id % ${by} = ${draw(by)}`
@@ -262,7 +271,10 @@ export class Application {
     }
   }
 
-  /** Thousands of rows. Once it may be more than the 32 MB that the source for MySQL holds in memory. */
+  /**
+   * Commits a transaction with thousands of rows. At most once, it writes huge rows instead, to exceed the 32 MB that
+   * the MySQL source buffers in memory.
+   */
   private async writeMuch(actor: Actor, table: Table): Promise<void> {
     const { journal, scale, connectors } = this.options
     const isHuge = this.hasHugeTransaction && connectors.isStreaming

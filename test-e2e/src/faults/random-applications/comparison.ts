@@ -4,10 +4,10 @@ import { topicOf } from './connectors.ts'
 import type { Column, Table, TextRow, World } from './dialect.ts'
 import type { Replay } from './replay.ts'
 
-/** Stands for a large value that an update has not changed. */
+/** Debezium's placeholder for a large value that an update did not change. */
 const UNAVAILABLE = '__debezium_unavailable_value'
 
-/** Where the topics and the target differ from the source. */
+/** Describes how the topics and the target database differ from the source. */
 export async function differences(world: World, tables: Iterable<Table>, replay: Replay): Promise<readonly string[]> {
   const [source, target] = [await world.connect('source'), await world.connect('target')]
   try {
@@ -67,7 +67,8 @@ function ofRecord(row: TextRow, own: Row, columns: readonly Column[]): readonly 
   if (String(own['epoch']) !== String(row['epoch']))
     return [`epoch is ${String(own['epoch'])} instead of ${row['epoch']}`]
   return columns.flatMap((column) => {
-    // An ALTER TABLE writes no rows, and unchanged large values are not in the log.
+    // Skip values that the topic cannot have: ALTER TABLE emits no row changes, and unchanged large values are not
+    // logged.
     if (column.since > Number(row['epoch']) || own[column.name] === UNAVAILABLE) return []
     const [is, should] = [actual(own, column), expected(row, column)]
     return is === should ? [] : [`${column.name} (${column.kind.sql}) is ${is} instead of ${should}`]
@@ -87,7 +88,7 @@ function expected(row: TextRow, { name, kind }: Column): string | null {
   return value === null ? null : (kind.normal?.(value) ?? value)
 }
 
-/** The rows without a key, and their logical messages. After a crash some may be duplicated. */
+/** Compares the rows of the keyless table and their logical messages. Duplicates after a crash are allowed. */
 async function ofNotes(source: Sql, replayed: ReadonlyMap<string, Row>, replay: Replay): Promise<readonly string[]> {
   const entries = (rows: Iterable<Row>): Set<string> => new Set(Array.from(rows, ({ entry }) => String(entry)))
   const committed = entries(await source.query(`SELECT entry FROM ${NOTES}`))

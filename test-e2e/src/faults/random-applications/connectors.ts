@@ -13,7 +13,7 @@ type Settings = Readonly<Record<string, string>>
 const TICK_MS = 250
 const MAX_ABSENCE_MS = 8_000
 
-/** The sink needs schemas to know the units of times. */
+/** Schemas are enabled, because the sink needs them to know the units of time values. */
 export const CONVERTER: Settings = {
   'value.converter': 'JsonConverter',
   'value.converter.schemas.enable': 'true',
@@ -21,7 +21,7 @@ export const CONVERTER: Settings = {
   'value.converter.replace.null.with.default': 'false',
 }
 
-/** Settings that change nothing in what topics and the target finally have. */
+/** Settings to vary at random. None of them may affect the final contents of the topics or the target. */
 const HABITS: Readonly<Record<Kind, readonly Settings[]>> = {
   source: [
     {},
@@ -56,9 +56,12 @@ export interface ConnectorsOptions {
 export class Connectors implements ConnectorStatus {
   isStreaming = false
   private readonly options: ConnectorsOptions
-  /** In how many of a thousand ticks an administrative request is sent. */
+  /** The number of ticks per thousand in which an admin request is sent. */
   private readonly orderShare: number
-  /** Drawn once. Without a list of tables, the source also reads the copies that migrations fill. */
+  /**
+   * Settings that are drawn once per run. If they list no tables, the source also reads the shadow tables of online
+   * schema changes.
+   */
   private readonly lasting: Settings
   private creation: Promise<unknown> | null = null
   private away: Kind | null = null
@@ -83,13 +86,13 @@ export class Connectors implements ConnectorStatus {
     this.isLoaded = true
   }
 
-  /** The application continues meanwhile. `operate` reports any error. */
+  /** Creates the connectors in the background. `operate` reports any error. */
   create(): void {
     this.creation = Promise.all(KINDS.map((kind) => this.configure(kind)))
     this.creation.catch(() => undefined)
   }
 
-  /** Sends administrative requests until the signal, and leaves both connectors running. */
+  /** Sends admin requests until `signal` aborts, and leaves both connectors running. */
   async operate(signal: AbortSignal): Promise<void> {
     const { draw } = this.options
     while (!signal.aborted) {
@@ -97,7 +100,7 @@ export class Connectors implements ConnectorStatus {
       if (this.creation === null) continue
       await this.creation
       this.isStreaming ||= await this.hasCommittedChange()
-      // A source is most vulnerable in the midst of a transaction.
+      // Restart the source in the middle of a large transaction, where it is most vulnerable.
       const interrupts = this.isLoaded && this.orderShare > 0
       this.isLoaded = false
       if (interrupts) await this.restart('source')
@@ -106,7 +109,7 @@ export class Connectors implements ConnectorStatus {
     await this.creation
   }
 
-  /** The status, offsets or config of both. */
+  /** Returns the status, offsets or config of both connectors. */
   describe(what: 'status' | 'offsets' | 'config'): Promise<unknown[]> {
     return Promise.all(KINDS.map((kind) => this.ask(kind, 'GET', `/${what}`)))
   }

@@ -5,7 +5,10 @@ import type { Sql } from '../../harness/databases/connection.ts'
 /** Returns integers from 0 up to, but not including, a limit. */
 export type Draw = (limit: number) => number
 
-/** Each purpose has its own numbers, so that the timing of one does not change what another draws. */
+/**
+ * Returns a separate random stream for each purpose, so that the timing of one activity does not affect another's
+ * draws.
+ */
 export function seededDraw(seed: number, purpose: string): Draw {
   const random = new SeededRandom(`${seed} ${purpose}`)
   return (limit) => Math.floor((random.uint32() / 2 ** 32) * limit)
@@ -15,23 +18,25 @@ export function pick<T>(draw: Draw, from: readonly T[]): T {
   return from[draw(from.length)] as T
 }
 
-/** A type of a column, with what its values look like in the database and in topics. */
+/** A column type, and how its values appear in the database and in topics. */
 export interface ValueKind {
   readonly sql: string
   readonly literal: (draw: Draw) => string
-  /** SQL for the text that a record should have. */
+  /** Returns an SQL expression for the column's expected text in a record. */
   readonly expected: (column: string) => string
-  /** The same text from the value in a record. Numbers come as text, so that they keep all digits. */
+  /**
+   * Converts a record's value to text for comparison with `expected`. Numbers arrive as strings, to keep all digits.
+   */
   readonly actual: (value: unknown) => string
-  /** Makes texts equal that mean the same. */
+  /** Normalizes equivalent spellings of a value. */
   readonly normal?: (text: string) => string
-  /** It can be part of a key. */
+  /** Whether the type can be part of a primary key. */
   readonly isKey?: boolean
-  /** The `sql` of a kind that has room for all its values. */
+  /** The `sql` of a wider type that can hold all values of this one. */
   readonly wider?: string
 }
 
-/** Records have bytes as Base64. */
+/** Converts a record's Base64 bytes to hex. */
 export function hexOf(value: unknown): string {
   return Buffer.from(String(value), 'base64').toString('hex')
 }
@@ -50,7 +55,7 @@ export interface Column {
   readonly name: string
   readonly kind: ValueKind
   readonly isNullable: boolean
-  /** Rows of older epochs were written when this column had another shape. */
+  /** The table epoch since which the column has had its current definition. */
   readonly since: number
 }
 
@@ -58,55 +63,59 @@ export interface Table {
   readonly name: string
   readonly columns: readonly Column[]
   readonly key: readonly string[]
-  /** Grows with each change of the table. Each row has the epoch of its last write. */
+  /** A counter that increases with each schema change. Each row stores the epoch of its last write. */
   readonly epoch: number
-  /** The sink writes it into the target. Its key stays, and a name of a column never gets another meaning. */
+  /**
+   * Whether the sink copies the table to the target. If so, its key never changes and column names are never reused.
+   */
   readonly hasTarget: boolean
-  /** The copy that an online schema change is filling, and the columns of that. */
+  /** The shadow table that an online schema change is filling, and its columns. */
   readonly copy?: { readonly name: string; readonly columns: readonly Column[] }
 }
 
-/** Statements that are all done, or none, and the table after them. */
+/** An all-or-nothing sequence of statements, and the resulting table. */
 export interface Migration {
-  /** What the counts call it. */
+  /** The migration's name in the statistics. */
   readonly kind: string
-  /** Prepare the target for the records that follow. A migration that has this list is never rolled back or given up. */
+  /**
+   * Statements that prepare the target for the new schema. A migration that has them is never rolled back or abandoned.
+   */
   readonly target?: readonly string[]
   readonly statements: readonly string[]
   readonly next: Table
 }
 
-/** What differs between databases. */
+/** The SQL and behavior that differ between databases. */
 export interface Dialect {
   readonly kinds: readonly ValueKind[]
   readonly document: ValueKind
-  /** Settings of the source of which an application draws one. */
+  /** Alternative source connector settings. Each application picks one set at random. */
   readonly sourceHabits: readonly Readonly<Record<string, string>>[]
-  /** SQL for the directory with the data of the server. */
+  /** SQL that returns the server's data directory. */
   readonly dataDirectory: string
-  /** Changes that a foreign key causes are in the log. */
+  /** Whether changes cascaded by a foreign key appear in the database's log. */
   readonly logsCascades: boolean
-  /** Statements such as ALTER TABLE are part of a transaction. Otherwise they commit it. */
+  /** Whether DDL such as ALTER TABLE is transactional. If not, it commits the open transaction. */
   readonly hasTransactionalDdl: boolean
   upsert(key: readonly string[], set: string): string
-  /** Gives all rows the value of `literal`. */
+  /** Changes a column's type. In PostgreSQL, this also sets the column to `literal` in all rows. */
   changeType(table: string, column: Column, literal: string): string
-  /** Lets a column be null, or no longer. */
+  /** Changes whether a column is nullable. */
   changeNull(table: Table, column: Column, draw: Draw): string
   emptyWithNewKey(table: string, key: readonly string[]): readonly string[]
   /** Swaps the names of two columns. */
   swap(table: string, one: string, other: string): readonly string[]
   widen(table: string, column: Pick<Column, 'name' | 'isNullable'>, type: string): string
   createLike(copy: string, table: string): string
-  /** Triggers that repeat the changes of a table in its copy, as those of pt-online-schema-change. */
+  /** Creates triggers that replicate a table's changes to its shadow table, as pt-online-schema-change does. */
   mirror(table: Table, copy: string): readonly string[]
   /** Keeps others from writing the tables until the session ends. */
   lock(tables: readonly string[]): string
-  /** Puts a copy in the place of a table, and drops that. */
+  /** Replaces a table with its shadow table, and drops the original. */
   cutOver(table: string, copy: string): readonly string[]
   /** Writes a logical message into the log. */
   readonly message?: (content: string, kind: 'transactional' | 'immediate') => string
-  /** Where a new column comes. */
+  /** Returns the clause that positions a new column. */
   columnPosition(table: Table, draw: Draw): string
   afterCreate(table: string, draw: Draw): readonly string[]
 }
@@ -121,11 +130,11 @@ export interface World {
   /** The settings of a connector that reads the source. */
   readonly source: Readonly<Record<string, string>>
   readonly targetUrl: string
-  /** What comes before the name of a table in topics and in `table.include.list`. */
+  /** The schema that prefixes table names in topics and in `table.include.list`. */
   readonly schema: string
   /** A new session, which waits only briefly for locks. */
   connect(to: Side): Promise<Sql>
-  /** Lets the next commit be in the log for some seconds before it is visible, where the server can do that. */
+  /** Makes the next commit appear in the log a few seconds before it becomes visible, if the server supports that. */
   delayCommit(): Promise<void>
   /** Drops both databases. */
   close(): Promise<void>

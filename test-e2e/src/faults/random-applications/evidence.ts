@@ -13,7 +13,10 @@ export interface Evidence {
   readonly logs: string
 }
 
-/** Writes all that could explain a difference into a directory. What cannot be had, perhaps because of the fault, is named in `missing.txt`. */
+/**
+ * Saves everything that could explain a difference to a directory. Anything that cannot be collected is listed in
+ * `missing.txt`.
+ */
 export async function keepEvidence(run: ApplicationRun, { directory, faults, logs }: Evidence): Promise<void> {
   rmSync(directory, { recursive: true, force: true })
   for (const part of ['topics', 'source', 'target']) mkdirSync(join(directory, part), { recursive: true })
@@ -53,7 +56,7 @@ async function keepTables({ options, sessions }: ApplicationRun, side: Side, dir
   }
 }
 
-/** The scripts of the test servers write the log beside the data. */
+/** Saves the database server's log, which the test scripts write next to its data directory. */
 async function keepServerLog({ options: { world } }: ApplicationRun, directory: string): Promise<void> {
   const sql = await world.connect('source')
   const [row] = await queryOnce(sql, `SELECT ${world.dialect.dataDirectory} AS folder`)

@@ -1,16 +1,16 @@
-/** How often each kind of thing has happened. */
+/** Event counts by kind. */
 export class Counts extends Map<string, number> {
   add(kind: string, count = 1): void {
     this.set(kind, (this.get(kind) ?? 0) + count)
   }
 }
 
-/** What happens to an application, in its order, and with times that match those in the logs. */
+/** A chronological log of an application's events, with timestamps that match the other logs. */
 export class Journal {
   readonly lines: string[] = []
   readonly counts: Counts
 
-  /** Applications share the counts. */
+  /** `counts` is shared by all applications. */
   constructor(counts: Counts) {
     this.counts = counts
   }
@@ -19,7 +19,7 @@ export class Journal {
     this.lines.push(`${new Date().toISOString()} ${text}`)
   }
 
-  /** Something that is not a statement, and is counted. */
+  /** Logs and counts an event other than an SQL statement. */
   event(kind: string): void {
     this.counts.add(kind)
     this.write(`-- ${kind}`)

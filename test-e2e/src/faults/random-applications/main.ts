@@ -38,7 +38,7 @@ function say(text: string): void {
   options.say(`${Math.floor(seconds / 60)}:${String(seconds % 60).padStart(2, '0')} ${text}`)
 }
 
-/** One example for each table and side, with the number of its kind. */
+/** Prints one sample difference for each table and destination, with the number of similar ones. */
 function printOutcome({ seed, records, faults, evidence }: Outcome): void {
   if (evidence === null) return say(`  seed ${seed}: equal after ${records} records`)
   say(`  seed ${seed}: ${faults.length} DIFFERENCES after ${records} records, see ${evidence}`)
@@ -51,7 +51,7 @@ function printCounts(counts: Counts): void {
   for (const kind of [...counts.keys()].toSorted()) options.say(`${String(counts.get(kind)).padStart(9)}  ${kind}`)
 }
 
-/** Returns the outcomes with differences. */
+/** Runs the rounds, and returns the outcomes that have differences. */
 async function play(deps: RoundDeps, firstSeed: number): Promise<readonly Outcome[]> {
   cleanAtSignal(() => deps.workers.close())
   const endMs = Date.now() + Number(values.minutes) * 60_000
@@ -72,7 +72,7 @@ async function play(deps: RoundDeps, firstSeed: number): Promise<readonly Outcom
   return bad
 }
 
-/** Throws if an option is wrong. */
+/** Builds the plan from the options. Throws if one is invalid. */
 function readPlan(): Plan {
   const database = DATABASES.find((one) => one === values.database)
   if (database === undefined) throw new Error(`--database ${values.database}: use one of ${DATABASES.join(', ')}`)

@@ -1,6 +1,9 @@
 import { type Column, type Dialect, type Draw, type Migration, pick, type Table } from './dialect.ts'
 
-/** Tables without a target use so few names that each comes again with another type. */
+/**
+ * The number of column names for tables that the sink does not copy. It is small, so that names are reused with other
+ * types.
+ */
 const COLUMN_NAMES = 12
 const FIRST_COLUMNS = 5
 const MAX_COLUMNS = 9
@@ -8,8 +11,10 @@ const MAX_COLUMNS = 9
 type Change = (table: Table, epoch: number) => Migration | null
 
 /**
- * Draws new tables and changes of their columns. A target is only expanded, and before its source, so that it takes old and new records however far the sink is
- * behind. An ALTER TABLE writes no records, so a migration that gives rows new values also updates them.
+ * Draws new tables and column changes. A target table is only ever extended, and always before its source, so it
+ * accepts both old and new records however far the sink lags.
+ *
+ * ALTER TABLE emits no records, so a migration that changes values also updates the rows.
  */
 export class Migrations {
   private readonly dialect: Dialect
@@ -22,7 +27,7 @@ export class Migrations {
     this.draw = draw
   }
 
-  /** The target must exist, with its key. */
+  /** Draws a new table. If it has a target table, that must already exist with its primary key. */
   create({ name, hasTarget }: Pick<Table, 'name' | 'hasTarget'>): Migration {
     const { dialect, draw } = this
     const epoch = ++this.epochs
@@ -36,7 +41,7 @@ export class Migrations {
     return { kind: 'create a table', ...expansion(next, columns), statements, next }
   }
 
-  /** Null if the drawn change does not fit the table. */
+  /** Draws a schema change, or returns null if the drawn change does not apply to the table. */
   alter(table: Table): Migration | null {
     const common: Change[] = [this.addColumn, this.addColumn, this.dropColumn, this.rename, this.widen, this.widen]
     common.push(this.changeDefault, this.changeNull)
@@ -44,7 +49,7 @@ export class Migrations {
     return pick(this.draw, [...common, ...others]).call(this, table, ++this.epochs)
   }
 
-  /** It leaves the table empty, because a topic keeps the records with old keys. */
+  /** Changes the primary key. Empties the table first, because the topic would keep the records with the old keys. */
   changeKey(table: Table): Migration {
     const key = this.key(table.columns)
     const statements = this.dialect.emptyWithNewKey(table.name, key)
@@ -56,7 +61,7 @@ export class Migrations {
     const { dialect, draw } = this
     const drawn = this.column(table, ++this.epochs)
     if (table.columns.length >= MAX_COLUMNS || table.columns.some((one) => one.name === drawn.name)) return null
-    // References to other tables are the most common new columns.
+    // Favor bigint, because most new columns in practice are references to other tables.
     const kind = (draw(3) === 0 && dialect.kinds.find(({ sql }) => sql === 'bigint')) || drawn.kind
     const column = { ...drawn, kind }
     const columnPosition = draw(2) === 0 ? '' : dialect.columnPosition(table, draw)
@@ -87,7 +92,7 @@ export class Migrations {
     return `${name} ${kind.sql}${isNullable ? '' : ' NOT NULL'}${value}`
   }
 
-  /** A column that is not part of the key. */
+  /** Picks a column that is not part of the key. */
   private other({ columns, key }: Table, fits: (column: Column) => boolean = () => true): Column | undefined {
     const others = columns.filter((one) => !key.includes(one.name) && fits(one))
     return pick(this.draw, others)
@@ -175,13 +180,13 @@ export class Migrations {
     if (column === undefined) return null
     const changed = { ...column, kind: pick(this.draw, this.dialect.kinds), since: epoch }
     const statements = [this.dialect.changeType(table.name, changed, changed.kind.literal(this.draw))]
-    // Other databases convert the old values, as well as they can.
+    // MySQL and MariaDB convert the old values on a best-effort basis, so overwrite them with known values.
     if (!this.dialect.hasTransactionalDdl) statements.push(this.backfill(table, changed))
     return { kind: 'change a type', statements, next: withColumns(table, epoch, [[column, changed]]) }
   }
 }
 
-/** Gives the target these columns, if the table has one. */
+/** Returns statements that add these columns to the target table, if there is one. */
 export function expansion({ name, hasTarget }: Table, columns: readonly Column[]): Pick<Migration, 'target'> {
   if (!hasTarget) return {}
   return { target: columns.map((one) => `ALTER TABLE ${name} ADD COLUMN ${one.name} ${one.kind.sql} NULL`) }

@@ -113,13 +113,15 @@ function mirror({ name, columns, key }: Table, copy: string): readonly string[] 
 
 export type Flavour = 'mysql' | 'mariadb'
 
-/** Settings of the whole server that a connector must cope with. A restart forgets them. */
+/** Draws global server settings that a connector must cope with. They do not survive a restart. */
 export function drawServerSettings(flavour: Flavour, draw: Draw): string {
   const metadata = pick(draw, ["'FULL'", flavour === 'mysql' ? "'MINIMAL'" : "'NO_LOG'"])
   return `SET GLOBAL binlog_row_metadata = ${metadata}, GLOBAL net_write_timeout = ${pick(draw, [2, 60])}`
 }
 
-/** The server waits for a semi-synchronous replica that does not exist, and after that timeout no longer. */
+/**
+ * Delays one commit: the server waits for a nonexistent semi-synchronous replica, and stops doing so after the timeout.
+ */
 const DELAY_COMMIT = `SET GLOBAL rpl_semi_sync_master_enabled = OFF;
   SET GLOBAL rpl_semi_sync_master_wait_point = AFTER_SYNC, GLOBAL rpl_semi_sync_master_timeout = 4000;
   SET GLOBAL rpl_semi_sync_master_enabled = ON`
@@ -139,7 +141,7 @@ export async function openMysql(flavour: Flavour, server: TestServer, name: stri
     name,
     dialect: {
       ...DIALECT,
-      // A default of a text needs parentheses in MySQL.
+      // Skip `text` on MySQL, where its default values need parentheses.
       kinds: KINDS.filter(({ sql }) => flavour === 'mariadb' || sql !== 'text'),
       logsCascades: flavour === 'mysql' && version.localeCompare('9.6', 'en', { numeric: true }) >= 0,
     },

@@ -66,7 +66,7 @@ export class OtherCopies {
       if (bodies.get(String(id)) !== body) found.push(`${id}: body is ${bodies.get(String(id))} instead of ${body}`)
       bodies.delete(String(id))
     }
-    // A repeated snapshot begins with a truncate event, which has no effect on an index.
+    // Tolerate surplus documents after a repeated snapshot, because its truncate event does not clear the index.
     if (replay.lines.get(topicOf(world, ARCHIVE))?.some((line) => line.includes('"op":"t"')) !== true)
       for (const id of bodies.keys()) found.push(`${id}: surplus`)
     return found.map((one) => `index ${ARCHIVE} ${one}`)

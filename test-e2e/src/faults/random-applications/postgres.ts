@@ -12,7 +12,7 @@ function kind(sql: string, literal: ValueKind['literal'], more: Partial<ValueKin
 const day = (draw: Draw): string =>
   `${pick(draw, [1, 1600, 1969, 1970, 2024, 9999]).toString().padStart(4, '0')}-${pick(draw, ['01-01', '02-28', '12-31'])}`
 const time = (draw: Draw): string => pick(draw, ['00:00:00', '23:59:59.999999', '12:30:00.5'])
-/** So large that the log leaves it out when it does not change. */
+/** Returns a value large enough that the WAL omits it when it is unchanged. */
 const large = (draw: Draw): string => `'${Array.from({ length: 900 }, () => draw(2 ** 32).toString(36)).join('')}'`
 const asJson = (column: string): string => `array_to_json(${column})::text`
 
@@ -73,7 +73,8 @@ const DIALECT: Dialect = {
     `ALTER TABLE ${table} ALTER COLUMN ${name} DROP DEFAULT, ALTER COLUMN ${name} TYPE ${sql} USING ${literal}::${sql}`,
   changeNull: ({ name: table }, { name, isNullable }) =>
     `ALTER TABLE ${table} ALTER COLUMN ${name} ${isNullable ? 'DROP' : 'SET'} NOT NULL`,
-  // With REPLICA IDENTITY FULL, the log does not show which rows of the transaction were changed before their key.
+  // Switch to the default replica identity first. With FULL, the log does not show which of a transaction's changes
+  // came before the key change.
   emptyWithNewKey: (table, key) => [
     `ALTER TABLE ${table} REPLICA IDENTITY DEFAULT`,
     `DELETE FROM ${table}`,
@@ -122,7 +123,7 @@ export async function openPostgres(server: TestServer, name: string): Promise<Wo
     },
     delayCommit: async () => undefined,
     async close() {
-      // A slot is in use until the task of the deleted connector has ended.
+      // Retry, because the slot stays in use until the deleted connector's task has stopped.
       const slots = `SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE database = '${name}'`
       await persist(() => run(server, slots))
       for (const one of Object.values(databases)) await persist(() => run(server, `DROP DATABASE ${one} WITH (FORCE)`))

@@ -1,7 +1,9 @@
 import { type Dialect, type Draw, type Migration, pick, type Table } from './dialect.ts'
 import { expansion, type Migrations } from './migrations.ts'
 
-/** Draws migrations after which the name of a table stands for other rows, although the log has no changes under this name. */
+/**
+ * Draws migrations that replace a table with another, so that its rows change without any logged change under its name.
+ */
 export class Replacements {
   private readonly dialect: Dialect
   private readonly migrations: Migrations
@@ -18,8 +20,8 @@ export class Replacements {
   }
 
   /**
-   * The first half of an online schema change: an altered copy with some of the rows. Triggers keep that of pt-online-schema-change up to date. Nothing does so for
-   * the other one, which therefore differs from the table that it replaces.
+   * Starts an online schema change by creating an altered, partly filled shadow table. In the pt-online-schema-change
+   * variant, triggers keep it up to date. In the other variant it diverges from the original.
    */
   beginCopy(table: Table): Migration {
     const { dialect, draw } = this
@@ -37,11 +39,11 @@ export class Replacements {
     return { kind: 'begin to fill a copy', target: [], ...expansion(table, columns), statements, next }
   }
 
-  /** The second half. Null if there is no copy. */
+  /** Completes an online schema change. Returns null if none is in progress. */
   cutOver({ copy, ...table }: Table): Migration | null {
     if (copy === undefined) return null
     const rest = fill(table, copy.name, `id NOT IN (SELECT id FROM ${copy.name})`)
-    // All rows are read again, so the topic must have each in its current shape.
+    // The connector rereads all rows, so the topic must have every row in the new schema.
     const columns = copy.columns.map((one) => ({ ...one, since: 0 }))
     const statements = [rest, ...this.dialect.cutOver(table.name, copy.name)]
     return { kind: 'swap in a copy', target: [], statements, next: { ...table, columns } }

@@ -11,12 +11,12 @@ interface ChangeEvent {
 
 const PAYLOAD = ',"payload":'
 
-/** The JSON of a record without its schema, which is most of it. */
+/** Extracts a record's JSON payload, skipping the much larger schema. */
 function payloadOf(value: string): string {
   return value.slice(value.indexOf(PAYLOAD) + PAYLOAD.length, -1)
 }
 
-/** Numbers become text, because some have more digits than JavaScript keeps. */
+/** Parses JSON with numbers as strings, because some have more digits than JavaScript can represent. */
 function parsed(json: string): unknown {
   const revive = (_: string, value: unknown, context?: { readonly source?: string }): unknown =>
     typeof value === 'number' ? context?.source : value
@@ -26,16 +26,16 @@ function parsed(json: string): unknown {
 /** The rows of the tables, by key, that result from applying the records of their topics in order. */
 export class Replay {
   records = 0
-  /** The last record was a row of the first snapshot, and not its last one. */
+  /** Whether the last record was a non-final row of the initial snapshot. */
   isInSnapshot = false
   hasChanges = false
-  /** The entries of transactional messages, and those of the notes that came as changes and promise one. */
+  /** The transactional logical messages that were received, and those that streamed rows have announced. */
   readonly messages = new Set<string>()
   readonly announced = new Set<string>()
   /** The records as lines of JSON, by topic. */
   readonly lines = new Map<string, string[]>()
   private readonly rows = new Map<string, Map<string, Row>>()
-  /** A tombstone belongs to the table of the record before it. */
+  /** The table of each topic's previous record, to which a following tombstone applies. */
   private readonly lastRows = new Map<string, Map<string, Row>>()
   private readonly consumer: Consumer<string, string>
   private readonly reading: Promise<void>
@@ -44,7 +44,7 @@ export class Replay {
     this.consumer = client.consumer({ assign: topics.map((topic) => ({ topic })), key: text, value: text })
     for (const topic of topics) this.lines.set(topic, [])
     this.reading = this.read()
-    // `close` reports an error.
+    // Avoid an unhandled rejection. `close` rethrows the error.
     this.reading.catch(() => undefined)
   }
 
@@ -63,7 +63,7 @@ export class Replay {
     for await (const { topic, offset, key, value } of this.consumer) {
       this.records++
       const payload = value === null ? 'null' : payloadOf(value)
-      // A copy, because a slice of a text would keep the schema in memory.
+      // Copy the string, because a slice would keep the whole record with its schema in memory.
       const line = Buffer.from(`{"offset":${offset},"key":${key},"value":${payload}}`).toString()
       this.lines.get(topic)?.push(line)
       if (value !== null) this.apply(topic, key, parsed(payload) as ChangeEvent)
@@ -79,7 +79,7 @@ export class Replay {
     const rows = this.rowsOf(topic, source.table)
     this.lastRows.set(topic, rows)
     if (op === 't') rows.clear()
-    // Rows without a key are only added.
+    // Rows without a key are only ever appended.
     else if (after) rows.set(key ?? `row ${this.records}`, after)
     else if (key !== null) rows.delete(key)
   }

@@ -2,10 +2,10 @@ import { setTimeout as sleep } from 'node:timers/promises'
 
 const ATTEMPTS = 600
 const PAUSE_MS = 500
-/** For attempts that each end with a timeout. */
+/** An overall time limit, in case every attempt runs into a timeout. */
 const LONGEST_MS = 900_000
 
-/** Retries until it succeeds. The bound counts attempts instead of time, so that it grows when the machine is busy. */
+/** Retries until `attempt` succeeds. The limit counts attempts rather than time, so it stretches on a busy machine. */
 export async function persist<T>(
   attempt: () => Promise<T>,
   isRetriable: (error: Error) => boolean = () => true,
@@ -21,7 +21,7 @@ export async function persist<T>(
   }
 }
 
-/** Ends early, without an error, when the signal is aborted. */
+/** Sleeps, but returns early without an error if the signal is aborted. */
 export function rest(durationMs: number, signal: AbortSignal): Promise<void> {
   return sleep(durationMs, undefined, { signal }).catch(() => undefined)
 }

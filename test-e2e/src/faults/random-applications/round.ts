@@ -20,21 +20,20 @@ export interface Plan {
   readonly database: DatabaseName
   readonly workers: number
   readonly checkout?: string | undefined
-  /** OpenSearch also gets a table. */
+  /** Whether a table is also indexed in OpenSearch. */
   readonly hasSearch?: boolean
-  /** Each act has one or two of these. */
+  /** The possible faults. Each act (a period of work followed by a comparison) has one or two. */
   readonly disturbances: readonly Disturbance[]
-  /** An act has at least this many steps, and ends with a comparison. */
+  /** The minimum number of application steps between two comparisons. */
   readonly steps: number
   /** Multiplies the sizes of tables and transactions, and the pauses; at most 1. */
   readonly scale: number
-  /** How long a difference must stay the same before it counts. */
+  /** How long a difference must stay unchanged before it is reported. */
   readonly stableMs: number
-  /** Gets a directory for each application with a difference. */
+  /** The output directory, with a subdirectory for each application that has a difference. */
   readonly out: string
 }
 
-/** What all rounds have in common. */
 export interface RoundDeps {
   readonly plan: Plan
   readonly server: TestServer
@@ -45,7 +44,7 @@ export interface RoundDeps {
   readonly counts: Counts
 }
 
-/** Starts a database server and a cluster, and ends them and the workers afterwards. */
+/** Runs `use` with a database server and a cluster, then stops them and the workers. */
 export async function withStage<T>(plan: Plan, use: (deps: RoundDeps) => Promise<T>): Promise<T> {
   await using server = await startServer(plan.database)
   await using search = plan.hasSearch === true ? await startServer('opensearch') : null
@@ -61,22 +60,24 @@ export async function withStage<T>(plan: Plan, use: (deps: RoundDeps) => Promise
   }
 }
 
-/** What the comparison after an act has found. */
+/** The result of comparing one application's data. */
 export interface Outcome {
   readonly seed: number
   readonly records: number
   readonly faults: readonly string[]
-  /** The directory that explains the faults. */
+  /** The directory with the evidence for the faults, or null if there are none. */
   readonly evidence: string | null
 }
 
 const MAX_CALM_MS = 10_000
 const STALL_MS = 4_000
 
-/** Several applications at once, whose connectors share the workers. An application with a difference leaves the round. */
+/**
+ * Runs several applications whose connectors share the same workers. An application drops out once it has a difference.
+ */
 export class Round {
   readonly isExact: boolean
-  /** What has disturbed the last act. */
+  /** The faults injected during the last call of `act`. */
   disturbances: Disturbance[] = []
   private readonly deps: RoundDeps
   private readonly draw: Draw
@@ -119,7 +120,7 @@ export class Round {
     return this.runs.length === 0
   }
 
-  /** The applications work while something is disturbed. Then everything must become equal. */
+  /** Runs the applications under faults, then checks that topics and targets converge to their sources. */
   async act(): Promise<readonly Outcome[]> {
     const { runs } = this
     let isCalm = false
@@ -128,7 +129,7 @@ export class Round {
     const outcomes = await Promise.all(runs.map((run) => this.judge(run, [run.work(shift), disturbing])))
     const failed = runs.filter((_, at) => outcomes[at]?.evidence !== null)
     this.runs = runs.filter((run) => !failed.includes(run))
-    // Without its workers the round cannot continue.
+    // Restart crashed workers, so that the round can continue.
     if (this.deps.workers.crashes().length > 0) await this.deps.workers.start(this)
     await Promise.all(failed.map((run) => run.close()))
     return outcomes
@@ -171,7 +172,9 @@ export class Round {
     }
   }
 
-  /** Sinks are idle most of the time. So they are often held up until a worker has got its signal. */
+  /**
+   * Signals a worker, usually while the sinks are stalled mid-write. Otherwise the signal would mostly find them idle.
+   */
   private async amidWrites(signal: () => Promise<void>): Promise<void> {
     if (this.draw(3) === 0) return signal()
     const releases = await Promise.all(this.runs.map((run) => run.stallSink()))

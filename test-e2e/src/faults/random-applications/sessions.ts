@@ -3,14 +3,14 @@ import type { Draw, Migration, Table, World } from './dialect.ts'
 import type { Journal } from './journal.ts'
 import { persist } from './retry.ts'
 
-/** A session, with what its open transaction has done. */
+/** A database session and the state of its open transaction. */
 export interface Actor {
   readonly name: string
   sql: Sql | null
   isOpen: boolean
   /** The tables as they were at the beginning of the transaction, and at its savepoints. */
   readonly saved: Map<string, Table>[]
-  /** The tables that the transaction has written. Others leave them alone. */
+  /** The tables that the transaction has written, which other sessions avoid. */
   readonly held: Set<string>
 }
 
@@ -23,7 +23,7 @@ export class Sessions {
   readonly actors: readonly [Actor, Actor] = [actorNamed('a'), actorNamed('b')]
   /** Statements that the database has rejected because of the connector. */
   readonly refused: string[] = []
-  /** Changes the tables of the target. */
+  /** The session that alters the target database's tables. */
   private readonly operator = actorNamed('target')
   private readonly world: World
   private readonly journal: Journal
@@ -39,12 +39,12 @@ export class Sessions {
 
   hold(actor: Actor, table: Table): void {
     if (!actor.isOpen || actor.held.has(table.name)) return
-    // Until now, others may have changed it.
+    // Update the rollback state, because other sessions may have changed the table since it was saved.
     for (const saved of actor.saved) saved.set(table.name, table)
     actor.held.add(table.name)
   }
 
-  /** Returns whether the statement was done. */
+  /** Runs a statement, and returns whether it succeeded. */
   async run(actor: Actor, sql: string): Promise<boolean> {
     try {
       await this.execute(actor, sql)
@@ -52,7 +52,7 @@ export class Sessions {
     } catch (error) {
       const { message } = error as Error
       if (/replica identity/.test(message)) this.refused.push(`refused: ${sql.slice(0, 200)}: ${message}`)
-      // PostgreSQL continues only after a rollback.
+      // After an error, PostgreSQL rejects further statements until the transaction is rolled back.
       if (actor.isOpen && this.world.dialect.hasTransactionalDdl) await this.close(actor, 'ROLLBACK')
       return false
     }
@@ -87,7 +87,7 @@ export class Sessions {
     actor.saved.length = to + 1
   }
 
-  /** Returns whether it was done. */
+  /** Runs a migration, and returns whether it succeeded. */
   async migrate(actor: Actor, { target, statements, next }: Migration): Promise<boolean> {
     if (target !== undefined) await this.deploy(actor, target, statements)
     else if (!(await this.attempt(actor, statements))) return false
@@ -95,14 +95,14 @@ export class Sessions {
     return true
   }
 
-  /** Runs statements outside of a transaction, however long they must wait: first those for the target. */
+  /** Runs the target's statements and then the source's, outside a transaction, waiting as long as necessary. */
   async deploy(actor: Actor, target: readonly string[], statements: readonly string[]): Promise<void> {
     await this.close(actor, 'COMMIT')
     for (const sql of target) await this.insist(this.operator, sql)
     for (const sql of statements) await this.insist(actor, sql)
   }
 
-  /** Open transactions are lost. The next statement connects again. */
+  /** Closes all sessions, losing their open transactions. The next statement reconnects. */
   async disconnect(): Promise<void> {
     for (const actor of [...this.actors, this.operator]) {
       this.forget(actor, 'ROLLBACK')
@@ -112,7 +112,7 @@ export class Sessions {
   }
 
   private async attempt(actor: Actor, statements: readonly string[]): Promise<boolean> {
-    // PostgreSQL does all statements of a query, or none.
+    // PostgreSQL runs a multi-statement query atomically.
     if (this.world.dialect.hasTransactionalDdl) return this.run(actor, statements.join('; '))
     const [first = '', ...others] = statements
     await this.close(actor, 'COMMIT')
@@ -124,7 +124,7 @@ export class Sessions {
   private insist(actor: Actor, sql: string): Promise<void> {
     const attempt = (): Promise<void> =>
       this.execute(actor, sql).catch(async (error: unknown) => {
-        // The connector that has the lock may be waiting for the other session.
+        // Commit all sessions, because the connector that holds the lock may be waiting for one of them.
         await this.commitAll()
         throw error
       })

@@ -1,9 +1,10 @@
-// Folders in folders, and files in them: tables with foreign keys in the source and in the target. They share a topic, which keeps the order of their changes.
+// Tables of nested folders and files, with foreign keys in both source and target. They share a topic, which preserves
+// the order of their changes.
 import { type Dialect, type Draw, pick, type Side, type Table, type ValueKind } from './dialect.ts'
 
 export const DIRECTORIES = 'folders'
 export const FILES = 'files'
-/** A parent has a lower id than its children, apart from multiples of this, so that there are no cycles. */
+/** To rule out cycles, a parent's ID is always lower than its children's, modulo this number. */
 const IDS = 30
 
 export function treeTables({ kinds }: Dialect): readonly Table[] {
@@ -12,7 +13,10 @@ export function treeTables({ kinds }: Dialect): readonly Table[] {
   return [DIRECTORIES, FILES].map((name) => ({ name, columns, key: ['id'], epoch: 1, hasTarget: true }))
 }
 
-/** The source cascades only where its log records the cascaded changes. The target cascades if the source does, and sometimes otherwise. */
+/**
+ * Returns the DDL for both databases. The source uses cascading foreign keys only if it logs cascaded changes. The
+ * target uses them if the source does, and otherwise at random.
+ */
 export function createTree({ logsCascades }: Dialect, draw: Draw): Record<Side, readonly string[]> {
   const create = (cascades: boolean): readonly string[] =>
     [DIRECTORIES, FILES].map(
@@ -23,7 +27,7 @@ export function createTree({ logsCascades }: Dialect, draw: Draw): Record<Side, 
   return { source: create(cascades), target: create(cascades || draw(3) > 0) }
 }
 
-/** Statements of which a foreign key may reject some. */
+/** Draws changes to the tree. Some may violate a foreign key. */
 export function changeTree(dialect: Dialect, draw: Draw): readonly string[] {
   const id = draw(IDS)
   const below = (limit: number): string => `(SELECT max(id) AS found FROM ${DIRECTORIES} WHERE id < ${limit}) AS near`

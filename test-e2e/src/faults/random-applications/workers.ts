@@ -5,7 +5,7 @@ import { KillableWorker } from '../../harness/cluster/killable-worker.ts'
 import type { NodeProcess } from '../../harness/cluster/process-cluster.ts'
 import { persist } from './retry.ts'
 
-/** Longer than a worker stalls on a busy machine. Otherwise its tasks would keep restarting. */
+/** The session timeout must outlast a worker's stalls on a busy machine, or its tasks would keep restarting. */
 const SESSION_MS = 15_000
 const REQUEST_MS = 60_000
 
@@ -18,7 +18,7 @@ export interface WorkersOptions {
 /** The workers of one group, as processes that are killed and paused. */
 export class Workers {
   readonly processes: readonly NodeProcess[]
-  /** The one that is killed or paused at present. */
+  /** The worker that is currently killed or paused. */
   disturbed: NodeProcess | null = null
   private readonly workers: readonly KillableWorker[]
   private readonly cluster: TestCluster
@@ -36,12 +36,12 @@ export class Workers {
     return new Workers(cluster, await Promise.all(creations))
   }
 
-  /** Starts them, again if they run. */
+  /** Starts or restarts the workers. */
   async start({ isExact }: { readonly isExact: boolean }): Promise<void> {
     await this.close()
     await endSessions(this.cluster)
     const options = { bootstrap: this.cluster.bootstrap, isExact, sessionMs: SESSION_MS }
-    // One that is merely slow to listen gets more time below.
+    // Ignore errors here: a worker that is just slow to start gets more time below.
     await Promise.all(this.workers.map((worker) => worker.configure(options).catch(() => undefined)))
     for (const process of this.processes) await this.ready(process)
   }
@@ -49,14 +49,14 @@ export class Workers {
   async kill(process: NodeProcess): Promise<void> {
     this.disturbed = process
     await process.kill('SIGKILL')
-    // With a second worker, the sessions expire as in production.
+    // End a lone worker's sessions right away. With two workers, let them expire as in production.
     if (this.processes.length === 1) await endSessions(this.cluster)
     process.start()
     await this.ready(process)
     this.disturbed = null
   }
 
-  /** Pauses it until its sessions have expired, and `longerMs` more, in which the other one does its work. */
+  /** Pauses a worker until its sessions have expired, plus `longerMs` during which the other worker runs its tasks. */
   async pause(process: NodeProcess, longerMs: number): Promise<void> {
     this.disturbed = process
     await process.kill('SIGSTOP')
@@ -73,7 +73,7 @@ export class Workers {
     return persist(() => request(chosen(), { method, path, body }))
   }
 
-  /** Those that have exited unexpectedly. */
+  /** Describes the workers that have exited unexpectedly. */
   crashes(): readonly string[] {
     const ended = this.processes.filter(({ running }) => !running)
     return ended.map((process) => `worker ${process.id} has exited unexpectedly: ${process.errors().slice(-500)}`)

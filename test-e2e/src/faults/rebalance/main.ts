@@ -1,5 +1,5 @@
-// Kills, stops and adds consumers at random while records are written. Compares the read with the written records, and reports the cause
-// and the duration of each rebalance.
+// Kills, stops and adds consumers at random while records are written. Compares the records read with those written,
+// and reports the cause and duration of each rebalance.
 // Takes three minutes.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { seededRandom } from '../../harness/cluster/chance.ts'

@@ -11,7 +11,7 @@ interface ListedSchema {
   readonly deleted?: boolean
 }
 
-/** Responses by what was asked for. Schemas are listed one by one. */
+/** A registry's responses, keyed by request. Each schema has its own entry. */
 export type Contents = ReadonlyMap<string, unknown>
 
 const PAGE = 500
@@ -40,7 +40,7 @@ export function differences(some: Contents, others: Contents): string[] {
     .map((key) => `${key}: ${JSON.stringify(others.get(key))} instead of ${JSON.stringify(some.get(key))}`)
 }
 
-/** What was acknowledged to a writer and is not there, or is there and should not be. */
+/** Describes how a registry's contents differ from the changes that were acknowledged for a subject. */
 export function missing({ subject, versions, level }: SubjectModel, contents: Contents): string[] {
   const expected = new Map<string, unknown>(
     [...versions].map(([version, { id, isDeleted }]) => [versionKey(subject, version), { id, isDeleted }]),

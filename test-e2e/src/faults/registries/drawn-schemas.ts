@@ -1,4 +1,4 @@
-// Schemas of all languages. Each number gives another one, and all of a language can read each other.
+// Generates numbered schemas of every type. All schemas of one type are distinct but mutually compatible.
 
 export const TYPES = ['AVRO', 'PROTOBUF', 'JSON'] as const
 export type SchemaType = (typeof TYPES)[number]
@@ -15,7 +15,7 @@ export interface SentSchema {
   readonly references: readonly Reference[]
 }
 
-/** How schemas name the one that they refer to. */
+/** Returns the name under which a schema is referenced. */
 export function referenceName(type: SchemaType, number: number): string {
   return type === 'AVRO' ? `shop.Part${number}` : `part${number}.${type === 'JSON' ? 'json' : 'proto'}`
 }
@@ -25,7 +25,7 @@ export function partSchema(schemaType: SchemaType, number: number): SentSchema {
   return { schemaType, schema: PARTS[schemaType](number), references: [] }
 }
 
-/** `part` is the reference to a schema with its number. */
+/** Returns the schema with this number. It references `part`, unless that is null. */
 export function drawnSchema(
   schemaType: SchemaType,
   number: number,

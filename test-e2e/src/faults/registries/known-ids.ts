@@ -19,7 +19,7 @@ export class KnownIds {
   }
 }
 
-/** Each context counts its ids on its own. */
+/** Returns a subject's context. Each context has its own schema ID sequence. */
 function contextOf(subject: string): string {
   return subject.startsWith(':.') ? subject.slice(1, subject.indexOf(':', 1)) : '.'
 }

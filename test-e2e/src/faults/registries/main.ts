@@ -20,7 +20,7 @@ const { values, say, whole } = program(USAGE, {
 
 const BROKERS = 3
 const PAUSE_MS = 2_000
-/** This many faults are printed. */
+/** The maximum number of faults to print. */
 const SHOWN = 20
 
 function lines({ faults, longestMs, ...counts }: Outcome): string[] {

@@ -6,7 +6,7 @@ import { CLI } from '../../harness/cluster/node-program.ts'
 import { SupervisedProcess } from '../../harness/cluster/supervised-process.ts'
 
 const READY_MS = 90_000
-/** Longer than a registry is paused, and than it waits for its cluster. */
+/** The response timeout. It exceeds both a registry's pause and its own timeout for the cluster. */
 const RESPONSE_MS = 60_000
 
 export interface Answer {
@@ -64,7 +64,7 @@ export class AnyRegistry {
     this.chance = chance
   }
 
-  /** Begins with a random one, and fails over to the next until one responds. */
+  /** Sends a request to a random registry, and fails over to the next until one responds. */
   async ask(method: string, path: string, body?: object): Promise<Answer> {
     const begunMs = performance.now()
     let [at, isRepeated] = [Math.floor(this.chance() * this.urls.length), false]

@@ -1,4 +1,5 @@
-// Writers use several registries of one cluster while processes fail, and then all registries are asked what there is.
+// Writers use several registries of one cluster while processes fail. Afterwards, every registry's contents are
+// checked.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { seededRandom } from '../../harness/cluster/chance.ts'
 import { waitFor } from '../../harness/cluster/cluster-view.ts'
@@ -19,26 +20,26 @@ export const SETTINGS = [
 export const REGISTRIES = 3
 const WRITERS = 6
 const MAX_STEPS = 16
-/** All writers register in this subject, and often the same schema at the same time. */
+/** The subject that all writers share. They often register the same schema in it concurrently. */
 const SHARED = 'shared-value'
 const SHARED_FOR_MS = 500
 
 const ENOUGH_SCHEMAS = 5
 const PROGRESS_MS = 120_000
-/** The cluster aborts transactions that take longer. */
+/** The transaction timeout. */
 const TRANSACTION_MS = 10_000
 
 /** Processes that fail together, by index. */
 export interface Fault {
   readonly registry: number
-  /** It is paused instead of being killed. */
+  /** Whether the registry is paused instead of killed. */
   readonly isPause: boolean
-  /** Is killed, too; null if none is. */
+  /** The broker that is killed at the same time, or null for none. */
   readonly broker: number | null
   readonly forMs: number
 }
 
-/** Every fifth registry is paused, for longer than its transaction may last. Every fourth fault also kills a broker. */
+/** Draws a fault. One in five pauses a registry beyond its transaction timeout, and one in four also kills a broker. */
 export function drawnFault(chance: () => number): Fault {
   const index = (): number => Math.floor(chance() * REGISTRIES)
   const isPause = chance() < 0.2
@@ -66,11 +67,11 @@ export interface Outcome {
   readonly faults: readonly string[]
 }
 
-/** Call `stop` at the end. */
+/** One run of the registries and their writers. Call `stop` to clean up. */
 export class RegistryRun {
   private readonly cluster: ProcessCluster
   private readonly registries: readonly RegistryProcess[]
-  /** Is started only when everything is over. */
+  /** A registry that starts only after all writes and faults have ended. */
   private readonly late: RegistryProcess
   private readonly registry: AnyRegistry
   private readonly seed: number
@@ -95,7 +96,7 @@ export class RegistryRun {
     for (const { process } of run.registries) process.start()
     await Promise.all(run.registries.map(ready))
     run.writers = Promise.all(Array.from({ length: WRITERS }, (_, at) => run.write(at)))
-    // Until `finish` waits for them.
+    // Avoid an unhandled rejection until `finish` awaits the writers.
     run.writers.catch(() => undefined)
     return run
   }
@@ -104,7 +105,7 @@ export class RegistryRun {
     return this.ids.size
   }
 
-  /** Lets processes fail, and starts them again. */
+  /** Kills or pauses the fault's processes, and then brings them back. */
   async fail({ registry, isPause, broker, forMs }: Fault): Promise<void> {
     const { process } = this.registries[registry] as RegistryProcess
     const node = broker === null ? null : (this.cluster.nodes[broker] as ProcessCluster['nodes'][number])
@@ -121,7 +122,7 @@ export class RegistryRun {
     await waitFor('more schemas', PROGRESS_MS, () => this.acknowledged >= enough || null)
   }
 
-  /** Stops the writers, and compares what they know with what each registry returns, also one that was never there before. */
+  /** Stops the writers, and compares their models with every registry, including a newly started one. */
   async finish(): Promise<Outcome> {
     this.isEnding = true
     await this.writers
@@ -149,7 +150,6 @@ export class RegistryRun {
     }
   }
 
-  /** Ends the registries. */
   async stop(): Promise<void> {
     this.isEnding = true
     await Promise.all([...this.registries, this.late].map(({ process }) => process.stop()))
@@ -157,7 +157,7 @@ export class RegistryRun {
 
   private async write(writer: number): Promise<void> {
     const chance = seededRandom(this.seed * 1_000 + writer)
-    // Half of the writers have ids of their own, in another context.
+    // Half of the writers use a second context, which has its own schema IDs.
     const prefix = writer % 2 === 0 ? '' : ':.other:'
     for (let round = 0; !this.isEnding; round++) {
       const model = new SubjectModel(`${prefix}writer${writer}-${round}`, {

@@ -1,4 +1,4 @@
-// A writer that alone uses a subject knows what must be in it, whatever happens to the registries.
+// Each subject has a single writer, which therefore knows what it must contain after any registry failure.
 import {
   type Reference,
   type SchemaType,
@@ -27,16 +27,16 @@ export interface SubjectOptions {
   next(): number
 }
 
-/** A subject from its first schema on, with everything that was acknowledged. */
+/** The model of a subject, which tracks every acknowledged change. */
 export class SubjectModel {
   readonly subject: string
   readonly versions = new Map<number, KnownVersion>()
-  /** Null without one of its own. */
+  /** The subject's compatibility level, or null if it uses the default. */
   level: string | null = null
-  /** Responses that can't be right. */
+  /** Descriptions of incorrect responses. */
   readonly faults: string[] = []
   private readonly options: SubjectOptions
-  /** What its schemas refer to, in a subject of its own. */
+  /** The schema that this subject's schemas reference, which has a separate subject. */
   private part: { readonly number: number; readonly reference: Reference; readonly model: SubjectModel } | null = null
 
   constructor(subject: string, options: SubjectOptions) {
@@ -44,7 +44,7 @@ export class SubjectModel {
     this.options = options
   }
 
-  /** All subjects that it has used. */
+  /** This subject, and the referenced subject if there is one. */
   get all(): readonly SubjectModel[] {
     return this.part === null ? [this] : [this, this.part.model]
   }
@@ -59,7 +59,7 @@ export class SubjectModel {
     this.part = { number, model, reference: { name: referenceName(type, number), subject: model.subject, version } }
   }
 
-  /** Does something at random. */
+  /** Performs a random operation on the subject. */
   async step(): Promise<void> {
     const { chance } = this.options
     const deleted = this.numbers(true)
@@ -75,7 +75,7 @@ export class SubjectModel {
     else await this.refuseDeletionOfPart()
   }
 
-  /** Deletes everythingpermanently. */
+  /** Deletes everything permanently. */
   async end(): Promise<void> {
     if (this.numbers(false).length > 0) await this.deleteSubject()
     if (this.versions.size > 0) await this.deleteSubject(true)
@@ -88,7 +88,7 @@ export class SubjectModel {
     const { id } = answer.body as { readonly id?: number }
     if (id === undefined) return this.fault(`registering ${sent.schema}`, answer)
     ids.add(this.subject, id, sent)
-    // Another registry must know it at once.
+    // Any other registry must see the new schema immediately.
     const seen = await registry.ask('POST', `/subjects/${this.subject}`, sent)
     const { id: seenId, version = 0 } = seen.body as { readonly id?: number; readonly version?: number }
     const known = this.versions.get(version)
@@ -119,7 +119,7 @@ export class SubjectModel {
     for (const version of versions)
       if (isPermanent) this.versions.delete(version)
       else (this.versions.get(version) as KnownVersion).isDeleted = true
-    // The settings of a subject go with its last version.
+    // Deleting a subject's last version also deletes its settings.
     if (this.versions.size === 0) this.level = null
   }
 
@@ -144,7 +144,7 @@ export class SubjectModel {
     if (codeOf(answer) !== 42206) this.fault('deleting a schema that is referred to', answer)
   }
 
-  /** A retry may find that the first attempt succeeded. */
+  /** Checks that a request succeeded. A retry may get 404 because the first attempt succeeded. */
   private checkDone(what: string, answer: Answer): void {
     const isDone = answer.status === 200 || (answer.isRepeated && answer.status === 404)
     if (!isDone) this.fault(what, answer)

@@ -1,4 +1,5 @@
-// Builds the command of each client's service. A check starts it about 17 times, so each is made to start quickly.
+// Builds the command that runs each client's service. Startup time matters, because a check starts the service about 17
+// times.
 import { globSync, readFileSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import { checkService } from '@millrace/testing'
@@ -29,7 +30,7 @@ async function python(): Promise<readonly string[]> {
   const directory = await cached('service-python', CONFLUENT, (target) =>
     step('python3', ['-m', 'pip', 'install', '--quiet', '--only-binary', ':all:', '--target', target, CONFLUENT]),
   )
-  // The shim of a version manager takes longer to start than Python itself.
+  // Resolve the real executable, because a version manager's shim starts more slowly than Python itself.
   const { out } = await runProgram('python3', ['-c', 'import sys; print(sys.executable)'])
   return ['env', `PYTHONPATH=${directory}`, out.trim(), '-S', join(HERE, 'service.py')]
 }
@@ -53,7 +54,7 @@ async function java(): Promise<readonly string[]> {
   const directory = await cached('service-java', readFileSync(source, 'utf8') + libs.join(), async (target) => {
     await step('javac', ['-cp', libs.join(delimiter), '-d', target, source])
     await step('jar', ['cf', join(target, 'service.jar'), '-C', target, 'Service.class'])
-    // The runs without faults record the classes that the service loads. The JVM also works without that archive.
+    // Run without faults first to create a class data archive, which speeds up JVM startup but is optional.
     await checkService({
       command: command(target, 'ArchiveClassesAtExit'),
       env: { BUG: '' },

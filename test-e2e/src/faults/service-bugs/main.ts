@@ -14,7 +14,7 @@ interface Service {
   readonly name: string
   readonly client: keyof typeof CLIENTS
   readonly mode?: string
-  /** The scenario that must find the bug. A correct service has none. */
+  /** The scenario that must find the bug, or undefined for a correct service. */
   readonly foundBy?: string
 }
 
@@ -44,7 +44,7 @@ const { values, say, whole } = program(USAGE, {
   json: false,
 })
 
-/** A charge is a file. Two files whose names differ only after the dot are the same charge, made twice. */
+/** Lists the charges, which are stored as files. Names that differ only after the dot are duplicates of one charge. */
 function charges(directory: string): readonly string[] {
   return readdirSync(directory).map((name) => name.replace(/\..*/, ''))
 }

@@ -14,7 +14,10 @@ export interface TrafficOptions {
   readonly name: string
 }
 
-/** A producer for each partition and a member of a group, all kcat with the defaults of librdkafka, and the time that each record takes between them. */
+/**
+ * Measures end-to-end latency with one kcat producer per partition and one kcat group consumer, all with librdkafka's
+ * defaults.
+ */
 export class KcatTraffic {
   private readonly options: TrafficOptions
   private readonly processes: ChildProcess[] = []
@@ -32,7 +35,7 @@ export class KcatTraffic {
     this.timer = setInterval(() => producers.forEach((one, partition) => this.write(one, partition)), WRITE_EVERY_MS)
   }
 
-  /** Whether each partition has delivered a record that was written after this time, and all before it. */
+  /** Whether each partition has delivered all its records up to and including one written after `sinceMs`. */
   hasPassed(sinceMs: number): boolean {
     return this.records.every((records) => {
       const next = records.findIndex(({ writtenMs }) => writtenMs >= sinceMs)
@@ -40,7 +43,9 @@ export class KcatTraffic {
     })
   }
 
-  /** The longest time from the producer to the consumer, of the records that were written after `sinceMs`. Those on their way count until now. */
+  /**
+   * Returns the highest end-to-end latency of the records written after `sinceMs`. Undelivered records count up to now.
+   */
   longestMs(sinceMs: number): number {
     const nowMs = performance.now()
     const records = this.records.flat().filter(({ writtenMs }) => writtenMs >= sinceMs)

@@ -8,11 +8,11 @@ import { KcatTraffic } from './kcat-traffic.ts'
 const TOPIC = 'orders'
 const PARTITIONS = 6
 const NODES = [1, 2, 3]
-/** The port of /readyz on a node in a namespace. */
+/** The port on which each node serves /readyz inside its network namespace. */
 const HTTP_PORT = 8080
 const POLL_INTERVAL_MS = 250
 
-/** Each node leads two partitions, so the victim of every fault is a leader. */
+/** The faults, by description. Each node leads two partitions, so every fault hits a leader. */
 export const SICKNESSES = {
   'the disk of the active controller hangs': { fault: 'disk', isActive: true },
   'the disk of a leader hangs': { fault: 'disk', isActive: false },
@@ -26,11 +26,11 @@ export interface Observation {
   readonly node: number
   /** The longest time from a producer to the consumer, for clients that ran before the fault. */
   readonly oldClientsMs: number
-  /** The same for clients that start during the fault, and try the sick node first. It includes their start. */
+  /** The highest latency, including startup, for clients that start during the fault and try the faulty node first. */
   readonly newClientsMs: number
   /** The reasons and warnings of the sick node's /readyz. */
   readonly says: readonly string[]
-  /** From the end of the fault until all replicas are in sync. */
+  /** The time from the end of the fault until all replicas are in sync. */
   readonly recoveryMs: number
 }
 
@@ -64,7 +64,10 @@ export class SickCluster implements AsyncDisposable {
     await this.passed(this.startTraffic(environment.bootstrap))
   }
 
-  /** Keeps the fault for `forMs`, and then until old and new clients have written and read every partition. Throws if they do not, or a record is lost. */
+  /**
+   * Keeps the fault active for at least `forMs`, until old and new clients have written and read every partition.
+   * Throws on a timeout or a lost record.
+   */
   async suffer(sickness: NodeFault, forMs: number): Promise<Observation> {
     const { fault, isActive } = SICKNESSES[sickness]
     const old = this.traffic[0] as KcatTraffic
@@ -131,7 +134,7 @@ export class SickCluster implements AsyncDisposable {
       const { reasons, warnings } = (await response.json()) as Record<'reasons' | 'warnings', { reason: string }[]>
       return [...reasons, ...warnings].map(({ reason }) => reason)
     } catch {
-      // A call that the event loop makes itself can wait for the disk, too. Then the node stalls, like a paused one.
+      // A synchronous disk call can block the event loop, and the node then does not respond at all.
       return ['no answer']
     }
   }

@@ -15,21 +15,20 @@ const TOPIC = 'slow'
 export const LEADER = 1
 const TIMEOUT_MS = 90_000
 
-/** What happens to the disk. */
 export interface DiskFault {
-  /** A disk that hangs has 0. */
+  /** The disk's write limit. 0 makes the disk hang. */
   readonly writesPerSecond: number
   readonly seconds: number
 }
 
-/** What clients have shown from the beginning of the trouble to its end. */
+/** What clients observed during the disk fault. */
 export interface Observation {
-  /** Records with `acks=all`, one after the other. */
+  /** The number of records acknowledged, sent one at a time with `acks=all`. */
   readonly acknowledged: number
   readonly longestGapMs: number
   /** The node's response times for metadata requests, which need no disk. */
   readonly answersMs: readonly number[]
-  /** The leaders that another node has named, in their order. */
+  /** The successive leaders that another node reported. */
   readonly leaders: readonly number[]
 }
 
@@ -50,11 +49,11 @@ export class SlowLeader {
     this.view = new ClusterView(cluster)
     this.view.silent.add(LEADER)
     this.node = cluster.node(LEADER)
-    // kafkajs updates its metadata only from nodes to which it is connected.
+    // Bootstrap from the healthy nodes, because kafkajs refreshes metadata only from nodes that it is connected to.
     this.writer = new KafkaJsWriter(cluster.bootstrap.slice(1), TOPIC, 500)
   }
 
-  /** Call `start`, and in any case `stop`. */
+  /** Prepares the cluster. Call `start` next, and always call `stop`. */
   static async prepare(): Promise<SlowLeader> {
     return new SlowLeader(await ProcessCluster.prepare(3, []), new MountedDisk(400))
   }
@@ -134,7 +133,7 @@ export class SlowLeader {
   }
 }
 
-/** A request without a response counts with all the time that is left. */
+/** Measures response times until `until`. A request that gets no response counts as taking all the remaining time. */
 async function answerTimes(wire: Wire, until: number): Promise<number[]> {
   const times: number[] = []
   for (; performance.now() < until; await sleep(10)) {

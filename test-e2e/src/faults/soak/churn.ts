@@ -2,21 +2,24 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { type Kind, KINDS, type CycleContext, PREFIX } from './cycles.ts'
 import type { SoakCluster } from './soak-cluster.ts'
 
-/** CPU time that was not used can be used later, up to this much. */
+/** The maximum unused CPU budget that can be carried over. */
 const MAX_SAVED_MS = 2_000
 const PAUSE_MS = 250
 const RETRY_MS = 1_000
-/** A cycle that fails for this long ends the run. */
+/** The run fails if a cycle keeps failing for this long. */
 const GIVE_UP_MS = 300_000
 
-/** How many things of a kind have come and gone. */
+/** Counts the create-and-delete cycles of one kind of resource. */
 export interface Tally {
   cycles: number
   retries: number
   lastError: string | null
 }
 
-/** Lets things of all kinds come and go side by side, each at its rate, and more slowly if they would need too much CPU time. */
+/**
+ * Creates and deletes all kinds of resources concurrently, each at its own rate. Slows down to stay within a CPU
+ * budget.
+ */
 export class Churn {
   readonly tallies: Readonly<Record<string, Tally>> = Object.fromEntries(
     Object.keys(KINDS).map((kind) => [kind, { cycles: 0, retries: 0, lastError: null }]),
@@ -26,7 +29,7 @@ export class Churn {
   private savedMs = 0
   private last: { readonly atMs: number; readonly cpuMs: number }
 
-  /** `maxCores` is for the nodes and this process together. */
+  /** `maxCores` is the CPU budget for the nodes and this process together. */
   constructor(cluster: SoakCluster, maxCores: number) {
     this.maxCores = maxCores
     this.cluster = cluster

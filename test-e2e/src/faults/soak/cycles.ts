@@ -1,4 +1,5 @@
-// The things that come and go. A cycle that has failed begins again under the same name, so each step accepts what an earlier attempt has left.
+// The create-and-delete cycles of the soak test. A failed cycle is retried under the same name, so each step must
+// tolerate leftovers from an earlier attempt.
 import { randomUUID } from 'node:crypto'
 import { ErrorCode, LONG_MAX, ZERO_UUID } from '@millrace/base'
 import { type Client, KafkaError } from '@millrace/client'
@@ -12,16 +13,16 @@ import {
 import { Wire } from '../../harness/cluster/clients/wire.ts'
 import { OPERATOR, type SoakCluster, STEADY_TOPIC, TIMEOUT_MS } from './soak-cluster.ts'
 
-/** The names of all things that come and go begin with it. */
+/** The name prefix of all short-lived resources. */
 export const PREFIX = 'passing-'
 
 export interface CycleContext {
   readonly cluster: SoakCluster
-  /** A client that stays. */
+  /** A long-lived client. */
   readonly operator: Client
-  /** A name that nothing had before. */
+  /** A unique name for the cycle's resources. */
   readonly name: string
-  /** Counts the cycles of its kind. */
+  /** The cycle's sequence number within its kind. */
   readonly turn: number
 }
 
@@ -98,7 +99,7 @@ async function producer({ cluster, name, turn }: CycleContext): Promise<void> {
   await client.producer(turn % 2 === 0 ? { compression: 'gzip' } : {}).sendAll(records)
 }
 
-/** Every third transaction is aborted. */
+/** Runs a transaction. Every third one is aborted. */
 async function transaction({ cluster, name, turn }: CycleContext): Promise<void> {
   await using client = cluster.client({ clientId: name })
   const abort = new Error('this transaction is aborted on purpose')
@@ -144,7 +145,9 @@ async function user({ operator: { admin }, cluster, name }: CycleContext): Promi
   await admin.scram.delete([credential]).catch(unless('RESOURCE_NOT_FOUND'))
 }
 
-/** A client asks for a topic that does not exist, opens a fetch session, and is gone while the fetch waits or in the middle of the request. */
+/**
+ * A client requests an unknown topic and opens a fetch session, then disconnects mid-request or while the fetch waits.
+ */
 function connection({ cluster, name, turn }: CycleContext): Promise<void> {
   const start = {
     partition: turn % 3,

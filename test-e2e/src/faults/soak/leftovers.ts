@@ -1,18 +1,18 @@
-// What the nodes still have of the things that came and went.
+// Finds anything that the nodes still retain for deleted or expired resources.
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { PREFIX } from './cycles.ts'
 import { type SoakCluster, type SoakNode, STEADY_TOPIC } from './soak-cluster.ts'
 
 const POLL_INTERVAL_MS = 15_000
-/** The traffic of the last clients stays in the metrics. */
+/** Metrics to ignore, because they deliberately keep the traffic of recent clients. */
 const OF_CLIENTS = /^millrace_traffic_client/
 const LISTENING = '0A'
 
-/** Waits until everything has expired. Returns what is left after `timeoutMs`, by its kind; an empty object if nothing is. */
+/** Waits until everything has expired. Returns whatever remains after `timeoutMs`, by kind. */
 export async function leftovers(cluster: SoakCluster, timeoutMs: number): Promise<Record<string, readonly string[]>> {
   for (const endMs = performance.now() + timeoutMs; ; await sleep(POLL_INTERVAL_MS)) {
-    // The nodes come first, because requests need connections.
+    // Inspect the nodes first, because the requests below open connections that would look like leftovers.
     const ofNodes = onNodes(cluster)
     const answers = await inAnswers(cluster).catch((error: unknown) => ({ 'failed questions': [String(error)] }))
     const left = Object.entries({ ...ofNodes, ...answers }).filter(([, names]) => names.length > 0)
@@ -53,7 +53,7 @@ function openFiles({ process: { pid } }: SoakNode): string[] {
     try {
       return readlinkSync(`/proc/${pid}/fd/${descriptor}`)
     } catch {
-      // It was closed meanwhile.
+      // The descriptor was closed in the meantime.
       return []
     }
   })

@@ -1,4 +1,5 @@
-// Lets topics, groups, producers and connections come and go on three real nodes, and checks whether their memory, descriptors or files grow.
+// Keeps creating and removing topics, groups, producers and connections on three real nodes, and checks whether their
+// memory, descriptors or files grow.
 // Takes 32 minutes and half a core. Needs Linux.
 import { mkdirSync } from 'node:fs'
 import { join, resolve } from 'node:path'
@@ -24,7 +25,7 @@ const SAMPLE_MS = 15_000
 const EXPIRY_MS = 300_000
 const KIB = 1024
 
-/** `noise`: a floor moves by this much without a leak. Pooled buffers have a MiB each. */
+/** The measured quantities. `noise` is how far a baseline can move without a leak; a pooled buffer alone is 1 MiB. */
 const MEASURES = {
   heap: { title: 'heap, KiB', unit: KIB, noise: 1024 * KIB },
   external: { title: 'external memory, KiB', unit: KIB, noise: 3072 * KIB },

@@ -1,4 +1,5 @@
-// Loaded before a node of the soak (`node --expose-gc --import`). Makes its caches small, and reports to the parent how much memory is in use.
+// Preloaded into each soak test node with `node --expose-gc --import`. Shrinks its caches and reports its memory use to
+// the parent.
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { getHeapSpaceStatistics, writeHeapSnapshot } from 'node:v8'
 import { overrideLimits } from '../../../../packages/core/base/src/memory/limits.ts'
@@ -16,7 +17,7 @@ export interface Memory {
 
 const KIB = 1024
 
-// A cache that is still filling would look like a leak.
+// Shrink the caches, because one that is still filling would look like a leak.
 overrideLimits({
   tailCacheBytes: 1024 * KIB,
   raftTailBytes: 64 * KIB,
@@ -29,11 +30,11 @@ overrideLimits({
   producerExpiryIntervalUs: 2_000_000,
 })
 
-/** Compiled code grows for as long as V8 finds functions to optimize. */
+/** The heap spaces to ignore, because compiled code keeps growing while V8 optimizes functions. */
 const CODE_SPACES = /code|trusted/
 
 async function measure({ snapshot }: ProbeRequest): Promise<Memory> {
-  // The memory of buffers is freed some time after the collection that finds them, at the latest by the next one.
+  // Collect twice, because buffer memory may not be freed until the collection after the one that finds it.
   globalThis.gc?.()
   await nextTurn()
   globalThis.gc?.({ type: 'minor' })

@@ -7,12 +7,12 @@ import { cpuMs, descriptors } from '../../harness/cluster/proc.ts'
 import { FEW_INTERNAL_PARTITIONS, type NodeProcess, ProcessCluster } from '../../harness/cluster/process-cluster.ts'
 import type { Memory, ProbeRequest } from './probe.ts'
 
-/** The only topic that stays. */
+/** The only topic that is never deleted. */
 export const STEADY_TOPIC = 'steady'
 export const OPERATOR = { user: 'operator', password: 'operator-secret' } as const
 export const TIMEOUT_MS = 60_000
 
-/** What takes days by default takes seconds. Only the offsets of a group cannot expire in less than a minute. */
+/** Shortens expiry times from days to seconds. Group offsets are the exception, with a minimum of one minute. */
 const SHORT_RETENTION = [
   'log.retention.ms=15000',
   'log.retention.check.interval.ms=5000',
@@ -37,11 +37,11 @@ const SHORT_RETENTION = [
   'metadata.log.max.record.bytes.between.snapshots=32768',
   'journal.file.bytes=262144',
 ]
-/** A busy machine must not look like a failed node. */
+/** Long timeouts, so that a busy machine is not mistaken for a failed node. */
 const LONG_TIMEOUTS = ['broker.session.timeout.ms=60000', 'controller.quorum.election.timeout.ms=5000']
 
 const PROBE = ['--expose-gc', '--import', join(import.meta.dirname, 'probe.ts')]
-/** The nodes run from their sources, because the probe cannot reach the limits in a bundle. */
+/** Runs the nodes from source, because the probe cannot override limits inside a bundle. */
 const PROBED: NodeProgram = {
   ...MILLRACE,
   command: (configFile) => [process.execPath, ...PROBE, MAIN, 'server', '--config', configFile],
@@ -56,13 +56,13 @@ export interface SoakNode {
 
 export type Service = 'http' | 'console' | 'registry'
 
-/** What a node uses. All but `descriptors` are bytes. */
+/** A node's resource usage. All fields except `descriptors` are in bytes. */
 export interface Usage extends Memory {
   readonly descriptors: number
   readonly disk: number
 }
 
-/** Real nodes with authentication, ACLs, a console and a schema registry, which forget quickly what is no longer used. */
+/** Real nodes with authentication, ACLs, a console and a schema registry, configured to expire unused state quickly. */
 export class SoakCluster {
   readonly nodes: readonly SoakNode[]
   private readonly processes: ProcessCluster
@@ -92,12 +92,12 @@ export class SoakCluster {
     return cluster
   }
 
-  /** The nodes take turns. */
+  /** Picks a node round-robin. */
   nodeAt(turn: number): SoakNode {
     return this.nodes[turn % this.nodes.length] as SoakNode
   }
 
-  /** With `sasl` it uses the SASL listener. */
+  /** Creates a client. It connects to the SASL listener if `options.sasl` is set. */
   client(options: Partial<ClientOptions> = {}): Client {
     const ports = this.nodes.map((node) => (options.sasl === undefined ? node.process.port : node.saslPort))
     return createClient({ bootstrap: ports.map((port) => `127.0.0.1:${port}`), retryTimeoutMs: TIMEOUT_MS, ...options })
@@ -157,7 +157,7 @@ async function addServices(node: NodeProcess): Promise<SoakNode> {
   return { process: node, saslPort, ports: { http: node.httpPort, console: consolePort, registry: registryPort } }
 }
 
-/** The node deletes files and directories meanwhile. */
+/** Returns a directory's size, tolerating files that the node deletes during the scan. */
 function directorySize(path: string): number {
   try {
     const stat = statSync(path)

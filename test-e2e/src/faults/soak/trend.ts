@@ -2,21 +2,24 @@
 export type Point = readonly [minute: number, value: number]
 
 export interface Trend {
-  /** The floors of the first and of the last quarter of the points. A floor is the lower quartile, so that a single dip does not count. */
+  /**
+   * The baselines of the first and last quarter of the points. A baseline is the lower quartile, so that single dips
+   * are ignored.
+   */
   readonly first: number
   readonly last: number
   /** The median of the slopes between all pairs of points, so that single peaks do not count (Theil-Sen). */
   readonly perMinute: number
-  /** `settles`: the floor has risen, but hardly in the second half of the run. `steps`: hardly in the first half. */
+  /** `settles` means that the baseline rose mostly in the first half of the run, and `steps` mostly in the second. */
   readonly verdict: 'flat' | 'settles' | 'steps' | 'grows' | 'too short'
 }
 
-/** Fewer points than this have no floors. */
+/** The minimum number of points needed to compute baselines. */
 const MIN_POINTS = 12
 
 /**
- * Distinguishes growth from noise and sawtooth. Both lie above a floor that stays where it is, while a leak raises the floor in the second half of the run as it
- * does in the first. A rise of less than `noise` does not count.
+ * Distinguishes a leak from noise and sawtooth patterns. Those fluctuate above a constant baseline, whereas a leak
+ * raises the baseline in both halves of the run. A rise below `noise` is ignored.
  */
 export function computeTrend(points: readonly Point[], noise: number): Trend {
   const floorOf = (from: number, to: number): number => {

@@ -29,7 +29,7 @@ export interface ApplicationRun {
   readonly name: string
   readonly cluster: ProcessCluster
   readonly client: Client
-  /** Half of the records. */
+  /** The number of orders, which make up half of the input records. */
   readonly orders: number
   readonly kills: number
   readonly seed: number
@@ -43,7 +43,7 @@ export interface Outcome {
   readonly crashes: number
 }
 
-/** Resolves when all results are there. The kills are spread evenly over the records. */
+/** Runs the application until all results have arrived. Kills are spread evenly over the input. */
 export async function runApplication(run: ApplicationRun): Promise<Outcome> {
   const { name, cluster, client, orders, kills } = run
   const directory = join(cluster.directory, name)
@@ -68,7 +68,7 @@ export async function runApplication(run: ApplicationRun): Promise<Outcome> {
       results.counted >= orders && results.pairs >= orders ? true : null,
     ).catch((error: Error) => run.say(`${error.message}: ${results.counted} and ${results.pairs} of ${orders} orders`))
     const seconds = (Date.now() - startedMs) / 1000
-    // What they still have to write is a result too many.
+    // Stop the workers gracefully and keep reading, to catch any surplus results that they flush.
     await Promise.all(workers.map((worker) => worker.stop('SIGTERM')))
     await sleep(1_000)
     return { results, seconds, crashes: workers.reduce((sum, { crashes }) => sum + crashes, 0) }
@@ -78,7 +78,7 @@ export async function runApplication(run: ApplicationRun): Promise<Outcome> {
   }
 }
 
-/** Resolves when the application has committed this part of its input. */
+/** Resolves when the application has committed this fraction of its input. */
 async function progress({ client, name, orders }: ApplicationRun, part: number): Promise<void> {
   let last = -1
   let movedMs = Date.now()

@@ -16,7 +16,7 @@ const { values, say, whole } = program(USAGE, {
   seed: String(Date.now() % 100_000),
   json: false,
 })
-/** This many differences are printed. */
+/** The maximum number of differences to print. */
 const SHOWN = 10
 
 async function main(): Promise<boolean> {

@@ -2,7 +2,7 @@ import type { Client, Consumer } from '@millrace/client'
 
 /** Gathers the committed results of an application while it runs. */
 export class Results {
-  /** How often each result is there. */
+  /** The number of occurrences of each result. */
   readonly counts = new Map<string, number>()
   /** How many orders the windows have counted. */
   counted = 0
@@ -33,7 +33,7 @@ export class Results {
   }
 }
 
-/** Results that one application has and the other has not, or not as often. */
+/** Describes the results whose number of occurrences differs between two runs. */
 export function differences(a: Results, b: Results): string[] {
   const found: string[] = []
   for (const result of new Set([...a.counts.keys(), ...b.counts.keys()])) {

@@ -8,7 +8,7 @@ const app = streams(name, { idle: '3s' })
 const orders = app.stream('orders', { value: json<Order>() }) as Stream<string, Order>
 const payments = app.stream('payments', { value: json<Payment>() })
 
-// The windows read the topic itself, and the join reads both through internal topics.
+// The windows read the input topic directly, while the join reads both inputs through internal topics.
 orders
   .window({ tumbling: '10s', late: '1s' })
   .aggregate('by-customer', { n: count(), total: sum((order) => order.amount) }, { emit: 'onClose' })

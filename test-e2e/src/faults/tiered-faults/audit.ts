@@ -9,7 +9,10 @@ import {
 } from '@millrace/tiering'
 import type { TestBucket } from '../../harness/cluster/test-bucket.ts'
 
-/** Checks that the bucket has exactly the newest manifest of each partition and its objects, and that the brokers report this manifest. */
+/**
+ * Checks that the bucket contains only each partition's newest manifest and its objects, and that the brokers report
+ * that manifest.
+ */
 export async function auditBucket(
   bucket: TestBucket,
   replicas: readonly LogDirReplica[],

@@ -17,7 +17,7 @@ export class Ledger {
   private readonly client: Client
   private readonly retentionBytes: number
   private end = 0
-  /** The highest offsets of DeleteRecords. */
+  /** The highest requested and confirmed DeleteRecords offsets. */
   private readonly deleted = { requested: 0, confirmed: 0 }
 
   constructor(client: Client, topicPartition: TopicPartition, retentionBytes: number) {
@@ -47,12 +47,15 @@ export class Ledger {
     const before = (this.deleted.requested = Math.floor(this.end / 4))
     await this.client.admin.deleteRecords(this.topicPartition.topic, this.topicPartition.partition, before).then(
       () => (this.deleted.confirmed = Math.max(this.deleted.confirmed, before)),
-      // It may or may not have taken effect.
+      // A failed deletion may still have taken effect.
       () => undefined,
     )
   }
 
-  /** Compares the whole partition with what was acknowledged. `remote` counts the records below the leader's local log. */
+  /**
+   * Compares the whole partition with the acknowledged records. `remote` counts those below the leader's local log
+   * start.
+   */
   async check(): Promise<{ readonly read: number; readonly remote: number }> {
     const { admin } = this.client
     const { earliest } = await admin.offsets(this.topicPartition.topic, this.topicPartition.partition)
@@ -83,10 +86,10 @@ export class Ledger {
     this.problems.push(`${this.topicPartition.topic}-${this.topicPartition.partition}: ${problem}`)
   }
 
-  /** Otherwise a broker could hide a loss by raising the log start. */
+  /** Checks the log start offset, so that a broker cannot hide data loss by raising it. */
   private checkStart(start: number): void {
     const { requested, confirmed } = this.deleted
-    // Retention also counts the headers of batches and records.
+    // Allow for batch and record headers, which count toward the retention size.
     const limit = Math.max(requested, this.end - Math.floor(this.retentionBytes / (RECORD_BYTES + 100)))
     if (start > limit) this.report(`the log starts at ${start}, but only records below ${limit} may be deleted`)
     if (start < confirmed) this.report(`the log starts at ${start}, but the records below ${confirmed} were deleted`)

@@ -23,14 +23,16 @@ export const SETTINGS = [
 
 export interface Outcome {
   readonly acknowledged: number
-  /** The records above the log start. */
+  /** The number of records read from the log start on. */
   readonly read: number
   readonly readFromBucket: number
   readonly objects: number
   readonly problems: readonly string[]
 }
 
-/** Writes during the faults, and then checks the records and the bucket. The only worker of a fault is the S3 server. */
+/**
+ * Writes during the faults, then checks the records and the bucket. In a `Fault`, the worker stands for the S3 server.
+ */
 export async function runFaults(
   site: TieredCluster,
   faults: readonly Fault[],
@@ -92,7 +94,7 @@ async function createTopics({ client }: TieredCluster): Promise<readonly Ledger[
   )
 }
 
-/** On a busy machine, the faults would otherwise hit only nodes that are still starting. */
+/** Waits for a new upload. Without this, faults on a busy machine would hit only nodes that are still starting. */
 async function nextUpload({ bucket }: TieredCluster): Promise<void> {
   const known = new Set((await bucket.list(TOPICS_PREFIX)).map(({ key }) => key))
   await waitFor('an upload between two faults', 180_000, async () => {

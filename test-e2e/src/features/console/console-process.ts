@@ -7,7 +7,7 @@ import { PageClient } from './page-client.ts'
 
 const START_MS = 120_000
 
-/** A console beside a cluster: `millrace console`. */
+/** A standalone `millrace console` process. */
 export class ConsoleProcess extends KillableProcess {
   readonly url: string
   private readonly logFile: string
@@ -18,7 +18,7 @@ export class ConsoleProcess extends KillableProcess {
     this.logFile = join(directory, 'console.log')
   }
 
-  /** Resolves when it has read the cluster once. Its log is in `directory`. */
+  /** Starts the console, and waits until it has read the cluster's state once. It logs to `directory`. */
   static async start(bootstrap: readonly string[], directory: string): Promise<ConsoleProcess> {
     const [port = 0] = await freePorts(1)
     const console = new ConsoleProcess(port, directory)

@@ -9,9 +9,9 @@ import { pagesOf } from './pages.ts'
 import { PageClient } from './page-client.ts'
 
 const RECORDS = 1_000
-/** Until the console has read the cluster again. */
+/** How long to wait for the console to refresh its view of the cluster. */
 const READ_AGAIN_MS = 60_000
-/** As the console says of a cluster without an authorizer. */
+/** The console's message for a cluster without an authorizer. */
 const NO_AUTHORIZER = 'This cluster has no authorizer'
 
 interface CheckContext {
@@ -23,10 +23,10 @@ interface CheckContext {
   readonly group: string
 }
 
-/** `run` may return what cannot be tried on this cluster. */
+/** A named check. `run` may return a note on what could not be tested on this cluster. */
 type Check = readonly [name: string, run: (context: CheckContext) => Promise<string | void>]
 
-/** What Apache Kafka does not report, and where the console notes that. */
+/** The pages for which Apache Kafka lacks data, each with the console's explanation. */
 const UNKNOWN: readonly (readonly [path: string, reason: RegExp])[] = [
   ['/changes', /Apache Kafka keeps no audit log/],
   ['/clients', /does not report client metrics\. The Kafka protocol does not report it/],
@@ -186,7 +186,7 @@ async function deleteAll({ pageClient, client, topic, group }: CheckContext): Pr
   )
 }
 
-/** Brokers of Apache Kafka show a change a moment after they have acknowledged it. */
+/** Polls a page until it matches, because Kafka's brokers apply a change shortly after acknowledging it. */
 function pageWith(pageClient: PageClient, address: string, wanted: RegExp): Promise<string> {
   return waitFor(address, READ_AGAIN_MS, async () => {
     const { html, text } = await pageClient.open(address)

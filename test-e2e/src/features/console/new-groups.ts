@@ -1,4 +1,4 @@
-// Makes groups of the types that only new clients of Apache Kafka use, each with one heartbeat of a member.
+// Creates groups of Apache Kafka's newer types, by sending one member heartbeat for each.
 import { randomUUID } from 'node:crypto'
 import {
   ConsumerGroupHeartbeatApi,
@@ -22,10 +22,10 @@ import {
 import { Wire } from '../../harness/cluster/clients/wire.ts'
 
 const CORRELATION_ID = 1_000_000
-/** In a flexible response: after the correlation id, the tagged fields and the time of throttling. */
+/** The position of the error code in a flexible response, after the correlation ID, tagged fields and throttle time. */
 const ERROR_AT = 9
 
-/** KIP-1071. Lists that stay empty or null here are declared without their elements. */
+/** The streams group heartbeat (KIP-1071). Element types are omitted for lists that are always empty or null here. */
 const StreamsGroupHeartbeat = message({
   key: 88,
   name: 'StreamsGroupHeartbeatRequest',

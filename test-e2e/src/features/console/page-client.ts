@@ -1,15 +1,15 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 
-/** The interval for polling whether the cluster has been read. */
+/** The interval for polling whether the console has read the cluster's state. */
 const POLL_INTERVAL_MS = 500
 
 /** A page as a browser receives it. */
 export interface SeenPage {
   readonly status: number
-  /** The text between the tags, with single spaces. */
+  /** The page's text without tags, with whitespace collapsed. */
   readonly text: string
   readonly html: string
-  /** Until the last byte. */
+  /** The time to the last byte of the response. */
   readonly tookMs: number
 }
 
@@ -40,7 +40,7 @@ export class PageClient {
     return seen(answer.status, await answer.text(), startMs)
   }
 
-  /** What a page shows, as data. Rejects if it shows a problem instead. */
+  /** Fetches a page's data as JSON. Rejects if the page reports a problem. */
   async data<T>(path: string): Promise<T> {
     const answer = await fetch(`${this.url}${path}`, { headers: { accept: 'application/json' } })
     const text = await answer.text()

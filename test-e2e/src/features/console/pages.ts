@@ -1,4 +1,4 @@
-/** The paths of all pages. A topic, a group and a broker stand for the others. */
+/** Returns the paths of all pages, using one sample topic, group and broker. */
 export function pagesOf(topic: string, group: string): readonly string[] {
   return [
     '/',

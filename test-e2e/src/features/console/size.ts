@@ -13,7 +13,7 @@ import { PageClient } from './page-client.ts'
 const TIMEOUT_MS = 900_000
 const CONCURRENCY = 1_000
 const CONCURRENT_GROUPS = 20
-/** A page that takes longer fails the run. */
+/** The maximum page load time. */
 const MAX_MS = 1_000
 /** The interval at which a browser refreshes an open page. */
 const POLL_INTERVAL_MS = 10_000
@@ -97,7 +97,7 @@ function topicName(at: number): string {
   return `shop-${at % 100}.events-${at}`
 }
 
-/** Each group has read one of two records of ten topics. */
+/** Adds a group that has consumed one of the two records in each of ten topics. */
 async function addGroup(client: Client, group: number, { topics }: Size): Promise<void> {
   const read = new Set(Array.from({ length: 10 }, (_, at) => topicName((group * 5 + at) % topics)))
   const offsets = [...read].map((topic) => ({ topic, partition: 0, offset: 1 }))

@@ -9,7 +9,7 @@ import { RecordLoad } from '../manual/record-load.ts'
 import { Site } from '../manual/site.ts'
 import { drainWithKafka, drainWithMillrace, replaceDisk } from './replacement.ts'
 
-/** Its only replica is on the disks that are replaced. */
+/** A topic with a single replica, which is on the disks being replaced. */
 const SINGLE = 'single'
 
 const cli = program(

@@ -7,7 +7,7 @@ import { waitFor } from '../../harness/cluster/cluster-view.ts'
 import type { Site } from '../manual/site.ts'
 
 const TIMEOUT_MS = 120_000
-/** Slow enough that no large replica has moved when the node is killed. */
+/** A throttle low enough that no large replica finishes moving before the node is killed. */
 const SLOW_BYTES_PER_SECOND = '2000'
 
 export interface Disks {
@@ -42,7 +42,7 @@ export async function replaceDisk(site: Site, { from, to }: Disks, drain: Drain)
   )
 }
 
-/** A secured node has its directories in a flag, which takes precedence over its file. */
+/** Sets node 1's `log.dirs`. A secured node gets the setting from a flag, which overrides its config file. */
 function setLogDirs(site: Site, paths: string): void {
   const node = site.node(1)
   const { overrides } = node

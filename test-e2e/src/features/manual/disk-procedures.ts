@@ -1,4 +1,4 @@
-// Disks and logs that are added, lost, full or damaged, and restarts.
+// Procedures for restarts, and for disks and logs that are added, lost, full or damaged.
 import { appendFileSync, cpSync, readFileSync, renameSync, rmSync, statfsSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect } from 'vitest'
@@ -17,7 +17,7 @@ export const DISKS: readonly Procedure[] = [
       rmSync(site.node(1).data, { recursive: true })
       await site.start(1)
       await site.whole()
-      // Its controller copies the metadata before it votes again.
+      // The node's controller must replicate the metadata before it becomes a voter again.
       await waitFor('three voters', 60_000, async () => ((await voters(site)).length === 3 ? true : null))
       expect(await voters(site)).toEqual([1, 2, 3])
     },
@@ -118,7 +118,7 @@ export const DISKS: readonly Procedure[] = [
         await site.start(1)
         await site.whole()
         const other = join(small, 'of-another-program')
-        // The node writes, too, so fill it in pieces, and leave a little.
+        // Fill the disk in chunks and leave a little space, because the node is writing to it too.
         const free = (): number => statfsSync(small).bavail * statfsSync(small).bsize
         do appendFileSync(other, new Uint8Array(500_000))
         while (free() > 10_000_000)

@@ -25,7 +25,7 @@ export type Page =
 const textOf = (page: Page): string =>
   readFileSync(fileURLToPath(new URL(`../../../../docs/operate/${page}.md`, import.meta.url)), 'utf8')
 
-/** The command of a page that begins with these words, without its comment: a line of an example, or a command within a sentence. */
+/** Finds the command on a page that starts with `words`, in a code block or inline, and strips its trailing comment. */
 export function commandOf(page: Page, words: string): string {
   const text = textOf(page)
   const lines = [...text.matchAll(/^ *```sh\n(.*?)^ *```/gms)].flatMap(([, example = '']) => example.split('\n'))

@@ -6,7 +6,7 @@ export interface Procedure {
   /** The goal of the procedure. */
   readonly name: string
   readonly site?: Omit<SiteOptions, 'cut'>
-  /** Whether it may run on the cluster that the procedure before it has left, which saves starting one. */
+  /** Whether the procedure may reuse the previous procedure's cluster instead of starting a new one. */
   readonly follows?: true
   readonly run: (site: Site, context: Pick<TestContext, 'skip'>) => Promise<void>
 }

@@ -5,7 +5,7 @@ import { compare, KafkaJsWriter, progress } from '../../harness/cluster/clients/
 import { waitFor } from '../../harness/cluster/cluster-view.ts'
 import { type Load, type Site, TOPIC } from './site.ts'
 
-/** Only the first one is written to. */
+/** The topic's partition count. Only the first partition is written to. */
 export const PARTITIONS = 6
 
 export class RecordLoad implements Load {
@@ -40,12 +40,12 @@ export class RecordLoad implements Load {
     return Promise.resolve([TOPIC])
   }
 
-  /** The timeout detects a hang, also on a busy machine. */
+  /** Waits until more records are acknowledged. The timeout is generous enough for a busy machine. */
   async more(): Promise<void> {
     await progress(this.writer, 50, 120_000)
   }
 
-  /** Returns the acknowledged records that the topic lacks. Rejects if the reader lacks some. */
+  /** Returns the acknowledged records that are missing from the topic. Rejects if the running reader missed any. */
   async lost(): Promise<readonly string[]> {
     await this.more()
     const acknowledged = [...this.writer.acknowledged]
@@ -57,7 +57,7 @@ export class RecordLoad implements Load {
   }
 
   async close(): Promise<void> {
-    // After a failure there may be no cluster to which it could write.
+    // Limit the wait, because after a failure the writer may have no cluster to flush to.
     await Promise.race([this.writer.stop(), sleep(5_000)])
   }
 }

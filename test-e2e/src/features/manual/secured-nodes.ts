@@ -1,4 +1,4 @@
-// Lets the nodes of a site run with the settings that `millrace security init` writes.
+// Runs a test cluster's nodes with the settings that `millrace security init` writes.
 import { execFile } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -11,8 +11,8 @@ import type { NodeProcess, ProcessCluster } from '../../harness/cluster/process-
 export type Security = 'optional' | 'required'
 
 /**
- * Makes the settings in the directory `secure` of the cluster, and lets the nodes start with them. `lines` and the additional listener are set by flags,
- * because the files belong to the procedures.
+ * Generates security settings in the cluster's `secure` directory, and configures the nodes to use them. `lines` and
+ * the extra listener are passed as flags, because the procedures edit the files.
  */
 export async function secureNodes(
   { directory, nodes }: ProcessCluster,
@@ -34,7 +34,7 @@ export async function secureNodes(
   }
 }
 
-/** What the current settings in the node's file become with the additional listener. */
+/** Returns overrides that add a plaintext listener to the settings in the node's config file. */
 function plaintextListener(node: NodeProcess): string[] {
   const plain = `PLAINTEXT://127.0.0.1:${node.port}`
   return [

@@ -1,4 +1,4 @@
-// Certificates, users, ACLs and quotas.
+// Procedures for certificates, users, ACLs and quotas.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { clientConfig, createClient } from '@millrace/client'
 import { TestCa } from '@millrace/test-servers'
@@ -10,7 +10,7 @@ import { NodeProcess } from '../../harness/cluster/process-cluster.ts'
 import { addSaslListener } from '../../harness/cluster/secure-listeners.ts'
 import type { Procedure } from './procedure.ts'
 
-/** The error for the former password, if the interrupted command had replaced or removed it. */
+/** The error for the old password, expected if an interrupted command had already replaced or removed it. */
 const REFUSED = 'invalid credentials'
 
 export const ACCESS: readonly Procedure[] = [
@@ -120,7 +120,7 @@ export const CERTIFICATES_AND_USERS: readonly Procedure[] = [
           await waitFor('the rejection of half a certificate', 60_000, logHas('keeps its certificate'))
         }
         writeFileSync(files[0] as string, renewed)
-        // It is retried every minute.
+        // The node retries loading the certificate once a minute.
         await waitFor('the new certificate', 90_000, logHas('uses the new certificate'))
         await site.whole()
       } finally {

@@ -1,4 +1,4 @@
-// A running cluster with a load, on which the procedures of the manual are carried out.
+// A "site" is a running cluster under load, on which the manual's procedures are tested.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { appendFileSync } from 'node:fs'
@@ -11,19 +11,19 @@ import { type NodeProcess, ProcessCluster } from '../../harness/cluster/process-
 import { commandOf, type Page } from './page.ts'
 import { secureNodes, type Security } from './secured-nodes.ts'
 
-/** The topic that every load has, and that the examples of the manual name. */
+/** The topic that the manual's examples use. Every load includes it. */
 export const TOPIC = 'orders'
 /** The administrator's settings on a secured site. */
 export const ADMIN_CONFIG = 'secure/admin.properties'
 const VOTERS = 3
-/** Fewer partitions than usual start faster. */
+/** Fewer partitions than the default, for a faster start. */
 const QUICK = [
   'offsets.topic.num.partitions=2',
   'transaction.state.log.num.partitions=2',
   'share.coordinator.state.topic.num.partitions=2',
   'group.initial.rebalance.delay.ms=0',
 ]
-/** After this time the start of a node is interrupted, as is a command that has never run to completion. */
+/** The delay before interrupting a node's start, or a command whose duration is not known yet. */
 const CUT_MS = 500
 
 export interface Ended {
@@ -33,10 +33,10 @@ export interface Ended {
 }
 
 export interface Running {
-  /** What it has printed so far. */
+  /** Returns the command's output so far. */
   readonly printed: () => string
   readonly ended: Promise<Ended>
-  /** Kills it at once, as when its terminal is lost. */
+  /** Kills the command immediately, as if its terminal were lost. */
   readonly kill: () => void
 }
 
@@ -54,21 +54,21 @@ const NO_LOAD: Load = {
 }
 
 export interface SiteOptions {
-  /** Nodes that begin the cluster; the first three are its controllers. */
+  /** The number of initial nodes. The first three are the controllers. */
   readonly nodes?: number
-  /** Nodes that exist, but are not started yet. */
+  /** The number of additional nodes that are configured but not started. */
   readonly later?: number
   /** If set, the nodes have the settings that `millrace security init` writes, in the directory `secure`. */
   readonly security?: Security
   /** Further settings of a node. */
   readonly settings?: (node: NodeProcess, directory: string) => readonly string[]
-  /** What the nodes that begin the cluster run, if not this checkout. */
+  /** The program that the initial nodes run. Defaults to this checkout. */
   readonly program?: NodeProgram
   /** Whether each command and each start of a node is first interrupted, then repeated. */
   readonly cut: boolean
 }
 
-/** By command, half of the time that it took to complete. */
+/** Half of each command's measured duration, which is when it is interrupted next time. */
 const middles = new Map<string, number>()
 
 function commandWith(page: Page, words: string, changes: Readonly<Record<string, string>>): string {
@@ -83,7 +83,7 @@ function commandWith(page: Page, words: string, changes: Readonly<Record<string,
 
 export class Site {
   readonly cluster: ProcessCluster
-  /** Needs a listener without security. */
+  /** A view of the cluster through raw requests, which requires a plaintext listener. */
   readonly view: ClusterView
   readonly client: Client
   readonly cut: boolean
@@ -154,7 +154,7 @@ export class Site {
     await this.node(id).kill('SIGTERM')
   }
 
-  /** Restarts one node after the other, each when all replicas are in sync again. A `program` upgrades them. */
+  /** Performs a rolling restart, waiting for full ISRs between nodes. Pass `program` to upgrade the nodes. */
   async restartInTurn(program?: NodeProgram): Promise<void> {
     for (const { id } of this.running()) {
       await this.stop(id)
@@ -194,8 +194,8 @@ export class Site {
   }
 
   /**
-   * Runs the command of a page that begins with these words, and returns what it printed. `changes` replaces the example's own names. `wasDone` is what the
-   * command prints if the interrupted attempt had already succeeded.
+   * Runs the command from a manual page that starts with `words`, and returns its output. `changes` substitutes names
+   * in the example. `wasDone` is the output to accept if an interrupted attempt had already succeeded.
    */
   async run(
     page: Page,
@@ -210,12 +210,12 @@ export class Site {
       return out + err
     }
     const printed = await check(await this.begun(page, words, changes))
-    // On a fast machine a command completes before it is interrupted. One more run meets that case on every machine.
+    // Run it once more, to cover the case in which the command completed before it was interrupted.
     if (this.cut) await check(this.shell(commandWith(page, words, changes)))
     return printed
   }
 
-  /** Like `run`, for a command that waits for what the procedure does next. */
+  /** Like `run`, but does not wait. Use it for a command that blocks until the procedure's next step. */
   async begun(page: Page, words: string, changes: Readonly<Record<string, string>> = {}): Promise<Running> {
     const command = commandWith(page, words, changes)
     if (this.cut) await this.shell(command, middles.get(words) ?? CUT_MS).ended
@@ -244,7 +244,7 @@ export class Site {
     return { printed: () => out, ended, kill: () => void child.kill('SIGKILL') }
   }
 
-  /** Resolves when the controllers vote again, which one with a new disk does only after it has copied the metadata. */
+  /** Waits until all controllers are voters again. One with a new disk must replicate the metadata first. */
   async allVote(): Promise<void> {
     await waitFor('three voters', 60_000, async () => {
       const { voters, observers } = await this.client.admin.quorum.describe()
@@ -252,9 +252,9 @@ export class Site {
     })
   }
 
-  /** With `keep`, the files and logs remain. */
+  /** Stops the cluster. If `keep` is set, its files and logs are not deleted. */
   async close(keep?: boolean): Promise<void> {
-    // After a failure there may be no cluster to which it could send a leave request.
+    // Limit the wait, because after a failure the client may have no cluster to send a leave request to.
     await this.client.close({ timeoutMs: 5_000 })
     await this.cluster.stop(keep)
   }

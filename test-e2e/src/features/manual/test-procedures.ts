@@ -4,18 +4,24 @@ import type { Procedure } from './procedure.ts'
 import { RecordLoad } from './record-load.ts'
 import { Site } from './site.ts'
 
-/** Each check writes an open transaction again, also one that a procedure has removed from the log to make it hang. */
+/**
+ * Postpones the coordinator's timeout check. That check rewrites open transactions to the log, which would restore one
+ * that a procedure removed to make it hang.
+ */
 const SETTINGS = ['transaction.abort.timed.out.transaction.cleanup.interval.ms=3600000']
 
 const UNDISTURBED = ['undisturbed', false] as const
 const REPEATED = ['interrupted and repeated', true] as const
 
-/** Each step is interrupted and repeated. At a greater depth each procedure gets a new cluster, and also runs undisturbed. */
+/**
+ * Defines tests in which each step is interrupted and repeated. At a test depth above 1, each procedure gets a new
+ * cluster and also runs uninterrupted.
+ */
 export function testProcedures(procedures: readonly Procedure[]): void {
   const isDeep = inject('depth') > 1
   let site: Site | undefined
   let load: RecordLoad | undefined
-  /** The procedure that has left `site` in order. */
+  /** The last procedure that passed, leaving `site` reusable. */
   let passed: Procedure | undefined
 
   const close = async (): Promise<void> => {

@@ -1,14 +1,17 @@
-// Transactions that their producers or coordinators do not end.
+// Procedures for hanging transactions.
 import { createClient } from '@millrace/client'
 import { Kafka, logLevel } from 'kafkajs'
 import { expect } from 'vitest'
 import type { Procedure } from './procedure.ts'
 import { type Site, TOPIC } from './site.ts'
 
-/** Older than any transaction can be, so that what hangs may be aborted. */
+/** An age above the maximum transaction timeout, so that the hanging transaction may be aborted. */
 const TWENTY_MINUTES_MS = 20 * 60_000
 
-/** Leaves a transaction open in a partition, and removes its id from the log of the coordinator, which reads that again when it starts. */
+/**
+ * Creates a hanging transaction by leaving it open and deleting its ID from the coordinator's log. The coordinator
+ * forgets it on restart.
+ */
 async function leaveHanging(site: Site, transactionalId: string, partition: number): Promise<void> {
   const kafka = new Kafka({ brokers: site.cluster.bootstrap, logLevel: logLevel.NOTHING })
   const producer = kafka.producer({ transactionalId, idempotent: true, maxInFlightRequests: 1 })
@@ -17,7 +20,7 @@ async function leaveHanging(site: Site, transactionalId: string, partition: numb
   const timestamp = String(Date.now() - TWENTY_MINUTES_MS)
   await transaction.send({ topic: TOPIC, messages: [{ partition, value: 'open', timestamp }] })
   await producer.disconnect()
-  // Only Kafka's own tools may write to internal topics.
+  // Use the client ID of Kafka's tools, the only one that may write to internal topics.
   await using tool = createClient({ bootstrap: site.cluster.bootstrap, clientId: '__admin_client' })
   const key = Buffer.concat([Buffer.from([0, 0, 0, transactionalId.length]), Buffer.from(transactionalId)])
   const { partitions } = await site.client.admin.describeTopic('__transaction_state')

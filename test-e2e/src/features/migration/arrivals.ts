@@ -1,7 +1,10 @@
 import { type Client, text } from '@millrace/client'
 import { idOf, type Kind, TOPIC } from './programs.ts'
 
-/** Notes when the records of each writer can first be read, in whichever cluster. Their timestamps would only show when they were made. */
+/**
+ * Tracks when each writer's records first become readable in either cluster. Record timestamps would show only when
+ * they were created.
+ */
 export class Arrivals implements AsyncDisposable {
   private readonly seen = new Set<string>()
   private readonly times = new Map<string, number[]>()
@@ -17,7 +20,7 @@ export class Arrivals implements AsyncDisposable {
         for await (const { value } of consumer) this.note(idOf(value ?? ''))
       }),
     )
-    // It is thrown at the end.
+    // Avoid an unhandled rejection. The error is rethrown on disposal.
     this.reading.catch(() => undefined)
   }
 
@@ -33,7 +36,7 @@ export class Arrivals implements AsyncDisposable {
     return this.seen.has(id)
   }
 
-  /** The longest time between two records of a writer, from the last one before this moment on. */
+  /** Returns the longest gap between a writer's records, starting with its last record before `sinceMs`. */
   pauseSeconds(kind: Kind, sinceMs: number): number {
     const times = this.times.get(kind) ?? []
     const pauses = times.map((ms, at) => (ms < sinceMs ? 0 : ms - (times[at - 1] ?? sinceMs)))

@@ -14,7 +14,7 @@ export interface Clusters extends AsyncDisposable {
   readonly from: string
 }
 
-/** Kafka's defaults for its own topics need three brokers. */
+/** Settings for a single broker, since Kafka's internal topics need three by default. */
 const ONE_BROKER = [
   'offsets.topic.replication.factor=1',
   'transaction.state.log.replication.factor=1',
@@ -24,12 +24,12 @@ const ONE_BROKER = [
 export interface ClustersOptions {
   readonly sourceNodes: number
   readonly targetNodes: number
-  /** What the source runs, and its settings. */
+  /** The program and settings of the source cluster. */
   readonly program?: NodeProgram
   readonly lines?: readonly string[]
 }
 
-/** Starts a source, and a cluster of Millrace that can copy it. */
+/** Starts a source cluster, and a Millrace cluster that is configured to mirror it. */
 export async function startClusters({
   sourceNodes,
   targetNodes,
@@ -45,7 +45,7 @@ export async function startClusters({
   cleanAtSignal(stop)
   try {
     await start(source)
-    // Only now, so that it cannot get a port of the source.
+    // Prepare the target only after the source has started, so that their ports cannot collide.
     const target = await ProcessCluster.prepare(targetNodes, [`migration.source.config=${from}`])
     stopping.push(target)
     await start(target)

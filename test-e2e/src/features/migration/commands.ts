@@ -25,7 +25,7 @@ export interface CommandResult {
   readonly stdout: string
 }
 
-/** Runs the commands of the manual, and kills them and the brokers if that is wanted. */
+/** Runs the manual's commands, optionally killing them and the brokers at random. */
 export class Commands {
   private readonly deps: CommandsDeps
   private isKilling = false
@@ -37,7 +37,10 @@ export class Commands {
     this.deps = deps
   }
 
-  /** Runs `millrace` with these arguments. While brokers are killed it is interrupted the first time and now and then, and run again. */
+  /**
+   * Runs `millrace` with these arguments. During the kill phase, the command is interrupted and rerun on its first use,
+   * and at random afterwards.
+   */
   async run(...args: readonly string[]): Promise<CommandResult> {
     const { target, from, kills, say } = this.deps
     const env = { ...process.env, MILLRACE_MIGRATE_FROM: from, MILLRACE_BOOTSTRAP: target.bootstrap.join() }
@@ -66,7 +69,9 @@ export class Commands {
     await until(`millrace ${args.join(' ')} ends well`, async () => (await this.run(...args)).code === 0)
   }
 
-  /** Kills a broker on each side when a step begins, and others as long as it takes. Resolves when all run again. */
+  /**
+   * Runs `step` while killing brokers in both clusters, starting with one in each. Resolves when all are running again.
+   */
   async underKills(what: string, step: () => Promise<void>): Promise<void> {
     const { source, target, kills, say } = this.deps
     if (kills === null) return step()
@@ -90,7 +95,8 @@ export class Commands {
       await sleep(draw.between(100, 2_000))
       node.start()
       await node.listening(START_MS)
-      // A promotion needs a leader for every partition for some seconds, and for longer on a slow machine.
+      // Lengthen the pause after each kill. A promotion needs stable leaders for several seconds, or more on a slow
+      // machine.
       for (let looks = killed * draw.between(20, 60); looks > 0 && this.isKilling; looks--)
         await sleep(POLL_INTERVAL_MS)
     }
@@ -98,7 +104,7 @@ export class Commands {
   }
 }
 
-/** Throws if it takes too long. A failed poll is retried. */
+/** Polls until the condition holds, ignoring errors. Throws on timeout. */
 export async function until(
   what: string,
   poll: () => boolean | Promise<boolean>,

@@ -5,7 +5,7 @@ import { isControl, nextOffset, recordCount, wholeBatchBytes } from '@millrace/r
 import { until } from './commands.ts'
 import { idOf, PADDING, PARTITIONS, TOPIC } from './programs.ts'
 
-/** The brokers of the source keep records for longer than Millrace would. */
+/** The source brokers' retention, which is longer than Millrace's default. */
 export const RETENTION_HOURS = 720
 
 const CONCURRENCY = 2_000
@@ -17,7 +17,10 @@ const COMPACTED = {
   'segment.ms': String(SEGMENT_MS),
   'min.cleanable.dirty.ratio': '0.001',
 }
-/** Only for one replica: a copy that changes to a replica which has already removed a deletion would keep the key. */
+/**
+ * Expires tombstones and markers quickly. Safe only with one replica: a mirror that switches to a replica that has
+ * already dropped a tombstone would keep the key.
+ */
 const WITHOUT_MARKERS = { 'delete.retention.ms': '1000' }
 const MARKER_ROUNDS = 10
 const PRICE_PARTITIONS = [0, 1, 2]
@@ -34,14 +37,16 @@ interface Sent {
   readonly value: string | null
 }
 
-/** What the topics have before the migration: 60 % of the records are plain, 20 % in transactions, and 20 % in transactions and compacted. */
+/**
+ * The topics' contents before the migration: 60% plain records, 20% transactional, and 20% transactional and compacted.
+ */
 export class Contents {
   readonly orders: string[] = []
   private readonly prices = new Map<string, string>()
   private readonly payments: string[] = []
   private aborted = 0
 
-  /** Returns a sentence about what was written. */
+  /** Fills the topics, and returns a one-sentence summary. */
   async fill(client: Client, records: number, draw: Draw): Promise<string> {
     const replicationFactor = Math.min(3, (await client.admin.describeCluster({ includeFenced: true })).brokers.length)
     await client.admin.createTopics([
@@ -69,7 +74,7 @@ export class Contents {
     return `${this.orders.length} orders, ${prices}, ${this.payments.length} committed and ${this.aborted} aborted payments`
   }
 
-  /** Returns the number of transactions. */
+  /** Writes prices in transactions, and returns the number of transactions. */
   private async setPrices(producer: Producer, records: number, draw: Draw): Promise<number> {
     let transactions = 0
     for (const ids of portions('price', records, IN_TRANSACTION)) {
@@ -88,7 +93,7 @@ export class Contents {
     return transactions
   }
 
-  /** Waits until the source has removed records, and markers if it may. Returns what is left. */
+  /** Waits until the source has compacted away records, and markers if they can expire. Returns what remains. */
   private async compacted(
     client: Client,
     producer: Producer,
@@ -127,7 +132,7 @@ export class Contents {
     }
   }
 
-  /** What a cluster has wrong in the compacted and the transactional topic, and in the retention. */
+  /** Checks a cluster's compacted topic, transactional topic and retention setting, and returns the problems. */
   async findProblems(client: Client): Promise<readonly string[]> {
     const prices = new Map<string, string>()
     for await (const { key, value } of client.consumer({
@@ -204,7 +209,7 @@ export async function readAll(client: Client, topic: string): Promise<{ ids: str
   return { ids, logs }
 }
 
-/** Each expected id must be found once, and no other. */
+/** Describes the IDs that are missing, duplicated or unexpected. */
 export function notOnce(who: string, found: readonly string[], expected: readonly string[]): readonly string[] {
   const counts = new Map(expected.map((id) => [id, 0]))
   const foreign: string[] = []

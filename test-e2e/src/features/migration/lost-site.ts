@@ -8,7 +8,7 @@ import { PADDING, PARTITIONS, TOPIC } from './programs.ts'
 
 const PREFIX = 'eu.'
 const SEND_MS = 2
-/** The second site is paused for this time before the first is lost, so that there is a loss to print. */
+/** How long the mirroring cluster is paused before the source is lost, so that some records really are lost. */
 const BEHIND_MS = 500
 
 interface Printed {
@@ -24,7 +24,10 @@ interface Acked {
   readonly atMs: number
 }
 
-/** One cluster of Millrace copies another one, which is lost while producers write to it. What the command prints as lost must be what is lost. */
+/**
+ * Destroys a Millrace cluster under load while another mirrors it, and checks that the promotion reports exactly the
+ * lost records.
+ */
 export async function loseSite(
   { seconds, nodes }: { readonly seconds: number; readonly nodes: number },
   say: (text: string) => void,
@@ -75,7 +78,7 @@ function findProblems({ ends, missing, since }: Printed, lost: readonly Acked[],
   ]
 }
 
-/** Writes to a new topic as long as `work` takes. Returns what was acknowledged, in that order. */
+/** Writes to a new topic while `work` runs, and returns the records in acknowledgement order. */
 async function writeDuring({ bootstrap }: ProcessCluster, work: () => Promise<void>): Promise<readonly Acked[]> {
   const client = createClient({ bootstrap })
   await client.admin.createTopic({ name: TOPIC, partitions: PARTITIONS })
@@ -94,7 +97,7 @@ async function writeDuring({ bootstrap }: ProcessCluster, work: () => Promise<vo
     return acked
   } finally {
     clearInterval(timer)
-    // It fails for the records that the lost cluster has not acknowledged.
+    // The close fails because of the records that the lost cluster never acknowledged.
     await client.close({ timeoutMs: 0 }).catch(() => undefined)
   }
 }

@@ -20,7 +20,7 @@ export interface MigrationDeps {
   readonly from: string
   readonly records: number
   readonly kills: boolean
-  /** Also rolls back, before and after the promotion. */
+  /** Whether to also test rollbacks, before and after the promotion. */
   readonly back: boolean
   readonly seed: number
   /** The `consumer_byte_rate` of the migration at the source; 0 for none. */
@@ -29,15 +29,15 @@ export interface MigrationDeps {
   readonly say: (text: string) => void
 }
 
-/** For each kind of client the longest time in which none of its records became readable, its restart included. */
+/** For each kind of client, the longest time in which none of its records became readable, including its restart. */
 type Pauses = Readonly<Record<string, number>>
 
 export interface MigrationResult {
   readonly problems: readonly string[]
-  /** From `start` until `status` reported that all copies are in step. */
+  /** The time from `migrate start` until all mirror topics were reported as caught up. */
   readonly copySeconds: number
   readonly pauseSeconds: Pauses
-  /** Null without a rollback. */
+  /** The pauses during the rollback, or null if there was none. */
   readonly pauseBackSeconds: Pauses | null
 }
 
@@ -77,7 +77,7 @@ export class Migration implements AsyncDisposable {
     await this.moveReaders()
     if (back) {
       await this.returnReaders()
-      // The manual says so: the offsets of a group that has been here are not copied.
+      // Delete the groups as the manual says, because offsets are not mirrored for a group that has run on the target.
       for (const { group } of this.readers) await this.commands.repeat('group', 'delete', group)
       await this.moveReaders()
     }
@@ -123,7 +123,7 @@ export class Migration implements AsyncDisposable {
     await commands.underKills('the copy', async () => {
       await commands.repeat('migrate', 'start')
       await until('the copies are in step', async () => {
-        // Each poll starts a process, and a quota makes the copy long.
+        // Poll less often with a quota, because mirroring then takes long and each poll starts a process.
         if (this.deps.quota > 0) await sleep(WORK_MS)
         const { copies } = await this.status()
         return copies.filter(({ state }) => state === 'in step').length === 3
@@ -139,7 +139,7 @@ export class Migration implements AsyncDisposable {
     if (code !== 0 || !stdout.startsWith('12 partitions')) this.problems.push(`verify: ${stdout}`)
   }
 
-  /** Resolves when each group has read something there. */
+  /** Starts the consumers on a cluster, and waits until each group has read a record. */
   private async startReaders({ bootstrap }: ProcessCluster): Promise<void> {
     const before = this.readers.map(({ ids }) => ids.length)
     await Promise.all(this.readers.map((one) => one.start(bootstrap)))
@@ -192,7 +192,7 @@ export class Migration implements AsyncDisposable {
     })
   }
 
-  /** Judges by what the clients have written and read, not by what the commands print. */
+  /** Verifies the migration from what the clients wrote and read, rather than from the commands' output. */
   private async check(): Promise<void> {
     const { readers, writers, problems, deps } = this
     await Promise.all(writers.map((one) => one.stop()))
@@ -214,8 +214,8 @@ export class Migration implements AsyncDisposable {
   }
 
   /**
-   * A consumer whose coordinator is killed may join again, and resume at its last commit, even without a migration. So with kills only what two of its runs
-   * have read counts twice: the offsets move between its runs.
+   * Returns the IDs that a group read. If brokers are killed, duplicates within one consumer run are dropped, because
+   * any coordinator failure can cause them. Only duplicates across runs point to wrongly migrated offsets.
    */
   private readBy({ group, ids, runs }: Reader): readonly string[] {
     const { kills, say } = this.deps

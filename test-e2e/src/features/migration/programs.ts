@@ -11,7 +11,7 @@ export type Kind = (typeof KINDS)[number]
 
 export const TOPIC = 'orders'
 export const PARTITIONS = 6
-/** A value is an id, a space, and this. */
+/** The padding that follows the ID and a space in each value. */
 export const PADDING = 'x'.repeat(200)
 
 const JAVA = ['-Xmx256m', '-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1', '-cp', `${process.env['KAFKA_LIBS'] ?? ''}/*`]
@@ -27,7 +27,7 @@ export function idOf(value: string): string {
 /** A program that can be stopped, and started again with another cluster. */
 class Program {
   readonly kind: Kind
-  /** Of the records that it has written or read, in all its runs. */
+  /** The IDs of the records that the program has written or read, across all its runs. */
   readonly ids: string[] = []
   protected end: () => Promise<void> = async () => undefined
   private child: ChildProcessWithoutNullStreams | null = null
@@ -37,7 +37,7 @@ class Program {
     process.once('exit', () => this.kill())
   }
 
-  /** Resolves when it has written or committed everything. */
+  /** Stops the program, and waits until it has flushed or committed everything. */
   async stop(): Promise<void> {
     const timeout = once(AbortSignal.timeout(END_MS), 'abort').then(() => {
       throw new Error(`a program with the client of ${this.kind} does not exit`)
@@ -45,12 +45,12 @@ class Program {
     await Promise.race([this.end(), timeout])
   }
 
-  /** For a run that has failed. */
+  /** Kills the program, to clean up after a failed run. */
   kill(): void {
     this.child?.kill('SIGKILL')
   }
 
-  /** `ended` has the exit code, and the last of the error output. */
+  /** Spawns the program. `ended` resolves with its exit code and the tail of its stderr. */
   protected spawn(command: string, args: readonly string[]) {
     const child = (this.child = spawn(command, args))
     let errors = ''
@@ -81,10 +81,10 @@ export class Writer extends Program {
   }
 
   private command(bootstrap: string): [string, string[]] {
-    // Without -E kcat exits when it has lost its connections, which librdkafka would open again.
+    // Without -E, kcat exits when it loses its connections instead of letting librdkafka reconnect.
     if (this.kind === 'librdkafka')
       return ['kcat', ['-P', '-E', '-b', bootstrap, '-t', TOPIC, '-X', 'enable.idempotence=true']]
-    // The tool gives up after three tries, unlike the producer in a program.
+    // Raise the retries, because the console producer gives up after three, unlike a normal Java producer.
     const settings = ['acks=all', 'linger.ms=5', 'retries=2147483647', 'request.timeout.ms=30000']
     const tool = ['org.apache.kafka.tools.ConsoleProducer', '--bootstrap-server', bootstrap, '--topic', TOPIC]
     return ['java', [...JAVA, ...tool, ...settings.flatMap((one) => ['--command-property', one])]]
@@ -97,7 +97,7 @@ export class Writer extends Program {
     const writing = (async () => {
       await producer.connect()
       while (!over.signal.aborted) {
-        // It would choose another partition for each try.
+        // Set the partition explicitly, or kafkajs would choose a different one for each retry.
         await producer.send({
           topic: TOPIC,
           messages: [{ partition: this.ids.length % PARTITIONS, value: this.next() }],
@@ -105,7 +105,7 @@ export class Writer extends Program {
         await sleep(WRITE_MS)
       }
     })()
-    // It is thrown at the stop.
+    // Avoid an unhandled rejection. `stop` rethrows the error.
     writing.catch(() => undefined)
     this.end = async () => {
       over.abort()
@@ -123,7 +123,7 @@ export class Reader extends Program {
   /** Where in `ids` each run began. */
   private readonly starts: number[] = []
 
-  /** What it has read between each start and the next. */
+  /** The IDs read in each run of the program. */
   get runs(): readonly (readonly string[])[] {
     return this.starts.map((from, at) => this.ids.slice(from, this.starts[at + 1]))
   }
@@ -149,8 +149,8 @@ export class Reader extends Program {
   }
 
   /**
-   * kcat commits the record that it gets at the moment of a signal, but does not print it. That one is taken back in the cluster that kcat has just left, so the
-   * group must still read it in the next.
+   * Rewinds the commit of a record that kcat received during shutdown but never printed. This happens in the cluster
+   * that kcat just left, so the group must still read the record in the next one.
    */
   private async takeBackUnprinted(bootstrap: readonly string[]): Promise<void> {
     await using client = createClient({ bootstrap: [...bootstrap] })
@@ -164,7 +164,7 @@ export class Reader extends Program {
 
   private command(bootstrap: string): [string, string[]] {
     const { group } = this
-    // Without a buffer kcat makes a system call for each character of its format, and cannot keep up.
+    // Keep the output buffered. Unbuffered, kcat makes a system call per format character and cannot keep up.
     const output = ['-q', '-E', '-f', String.raw`%s %p %o\n`]
     if (this.kind === 'librdkafka')
       return [

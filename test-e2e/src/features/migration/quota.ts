@@ -1,7 +1,7 @@
 import type { Client } from '@millrace/client'
 import type { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
 
-/** The client ids of the brokers that copy, and of the commands. */
+/** The client IDs with which the mirroring brokers and the CLI read the source. */
 const READERS = { copy: 'millrace-migration', verify: 'millrace-migrate' } as const
 
 /** Gives the migration a `consumer_byte_rate` at Apache Kafka, and lets its brokers log each fetch that they throttle. */
@@ -11,7 +11,7 @@ export async function setQuota({ admin }: Client, bytesPerSecond: number): Promi
   for (const { id } of (await admin.describeCluster()).brokers) {
     const loggers = { type: 'broker-logger', name: String(id) } as const
     const [all = []] = await admin.configs.describe([loggers])
-    // Its package depends on the version.
+    // Match the logger by suffix, because its Java package depends on the Kafka version.
     const names = all.map(({ name }) => name).filter((name) => name.endsWith('.ClientQuotaManager'))
     await admin.configs.alter([{ ...loggers, changes: Object.fromEntries(names.map((name) => [name, 'DEBUG'])) }])
   }

@@ -15,7 +15,7 @@ const POLL_INTERVAL_MS = 50
 const LONGEST_MS = 900_000
 const SEND_MS = 1
 const QUIET_MS = 10_000
-/** For each broker, in the second copy. */
+/** The per-broker throttle for the second, throttled run. */
 const LIMIT_MB = 5
 
 /** How long a producer of another topic waits for its acknowledgements. */
@@ -24,12 +24,12 @@ interface Waits {
   readonly worstMs: number
 }
 
-/** All but `startSeconds` is measured from the first copied record to the last. */
+/** The results of one copy. All except `startSeconds` are measured from the first copied record to the last. */
 interface Copied extends Waits {
   readonly startSeconds: number
   readonly seconds: number
   readonly records: number
-  /** CPU time of the nodes and of MirrorMaker, without what the other producer costs when it is alone. */
+  /** The CPU time of the nodes and MirrorMaker, minus the baseline cost of the background producer. */
   readonly cpuSeconds: number
 }
 
@@ -45,13 +45,13 @@ export async function compareSpeed(
   await theirs.admin.createTopic({ name: TOPIC, partitions: 6, replicationFactor: 1 })
   await own.admin.createTopic({ name: 'busy', partitions: 6 })
   await produce({ bootstrap: source.bootstrap }, { topic: TOPIC, records, recordBytes: BYTES, rate: null })
-  // The first time warms the nodes up.
+  // Discard the first measurement, which warms up the nodes.
   await waitsDuring(own, () => sleep(QUIET_MS))
   const beforeMs = cpuOf(target)
   const quiet = await waitsDuring(own, () => sleep(QUIET_MS))
   const common = { target, records, own, quietShare: (cpuOf(target) - beforeMs) / QUIET_MS }
   say(`without a copy: ${waitsText(quiet)}`)
-  // Not with `migrate start`: that would give the copy one replica, as the source has.
+  // Create the mirror topic directly, because `migrate start` would copy the source's replication factor of 1.
   const configs = { 'mirror.source': `${(await theirs.admin.describeTopic(TOPIC)).topicId}:${TOPIC}` }
   const copy = async (name: string): Promise<string> => {
     const topic = { name, partitions: 6, replicationFactor: replicasIn(target), configs }
@@ -99,7 +99,7 @@ interface MeasureDeps {
   readonly records: number
   readonly topic: string
   readonly own: Client
-  /** The share of a processor that the nodes need without a copy. */
+  /** The nodes' CPU use while nothing is being copied, as a fraction of one core. */
   readonly quietShare: number
   /** The CPU time of other processes, in milliseconds. */
   readonly others: () => number

@@ -15,13 +15,13 @@ log4j.appender.out.layout=org.apache.log4j.PatternLayout
 log4j.appender.out.layout.ConversionPattern=%d %p %m (%c)%n
 `
 
-/** A server of ZooKeeper, and the brokers and tools of the version of Apache Kafka that it comes with. */
+/** A ZooKeeper server, with the brokers and tools of the Apache Kafka version that ships it. */
 export class ZooKeeper extends KillableProcess implements AsyncDisposable {
   private readonly directory = mkdtempSync(join(tmpdir(), 'millrace-zookeeper-'))
   private readonly java: readonly ['java', ...string[]]
   private readonly address: string
 
-  /** Downloads the jars the first time. Brokers wait until it listens. */
+  /** Starts ZooKeeper, downloading the jars on first use. Brokers wait for it to listen. */
   static async start(version: string): Promise<ZooKeeper> {
     const libs = execFileSync('bash', [DOWNLOAD, version], { encoding: 'utf8' }).trim()
     const [port = 0] = await freePorts(1)
@@ -51,7 +51,7 @@ export class ZooKeeper extends KillableProcess implements AsyncDisposable {
     }
   }
 
-  /** Prints the users with the command of the manual, and returns the file. */
+  /** Exports the users to a file with the manual's command, and returns the file's path. */
   async printUsers(): Promise<string> {
     const tool = ['kafka.admin.ConfigCommand', '--zookeeper', this.address, '--describe', '--entity-type', 'users']
     const { stdout } = await promisify(execFile)('java', [...this.java.slice(1), ...tool])

@@ -1,4 +1,5 @@
-// Removes each ACL of each service of the shop in turn. The service must name it within 30 s, and the verdict must be clean at the end.
+// Removes each ACL of the shop's services in turn. The service must report the missing ACL within 30 s, and the final
+// data check must pass.
 // Takes about ten minutes. Needs PostgreSQL's server programs or Docker.
 import { cleanAtSignal, exitWith, program } from '../../harness/program.ts'
 import { AclTrial, type Outcome, REMOVALS } from './removals.ts'

@@ -1,4 +1,4 @@
-// Takes ACLs away from the services of the shop, one at a time and each in a situation that needs it.
+// Removes the ACLs of the shop's services one at a time, each in a situation in which the service needs it.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -12,11 +12,11 @@ import type { Verdict } from '../../../../examples/shop/src/verdict/judge.ts'
 
 type Acl = Required<NewAcl>
 
-/** When the ACL is missing: before the service has ever run, when it starts again, or from some moment under load. */
+/** When the ACL is removed: before the service's first start, before a restart, or while it runs under load. */
 type Situation = 'first start' | 'restart' | 'under load'
 
 export interface Removal {
-  /** Such as `billing write topic invoices`. */
+  /** A description of the ACL, such as `billing write topic invoices`. */
   readonly name: string
   readonly user: string
   readonly acl: Acl
@@ -24,20 +24,20 @@ export interface Removal {
 }
 
 export interface Outcome extends Removal {
-  /** How long the service took to name the ACL. Null if it did not. */
+  /** How long the service took to report the missing ACL, or null if it never did. */
   readonly namedAfterMs: number | null
-  /** What it printed while the ACL was missing. */
+  /** The service's output while the ACL was missing. */
   readonly output: string
 }
 
 export interface RemovalOptions {
-  /** How long a service may take to name an ACL. */
+  /** How long a service may take to report a missing ACL. */
   readonly timeoutMs: number
   readonly onOutcome?: (outcome: Outcome) => void
 }
 
 const RECOVERY_TIMEOUT_MS = 180_000
-/** Brokers apply a change of ACLs shortly after the controller has confirmed it. */
+/** The wait after an ACL change, which brokers apply shortly after the controller confirms it. */
 const PROPAGATION_MS = 500
 
 export const REMOVALS: readonly Removal[] = APPLICATIONS.flatMap((application) =>
@@ -50,12 +50,16 @@ export const REMOVALS: readonly Removal[] = APPLICATIONS.flatMap((application) =
 
 function situationFor(user: string, { operation, resourceName }: Acl): Situation {
   if (operation === 'create' || operation === 'alter-configs') return 'first start'
-  // Settings are read when a task starts, which also purges. The worker of a sink writes only when a status changes.
+  // These ACLs need a restart to be exercised. A task reads configs and purges records when it starts, and a sink's
+  // worker writes only on status changes.
   const writesStatus = user === 'reports' && operation === 'write' && resourceName === 'reports-worker-'
   return operation === 'describe-configs' || operation === 'delete' || writesStatus ? 'restart' : 'under load'
 }
 
-/** Whether the output has the principal, and the command that grants this ACL. For a prefix, the command may name any resource that it covers. In a checkout, the CLI prints it as `npm run -s millrace -- acl add`. */
+/**
+ * Whether the output names the principal and the command that grants this ACL. For a prefixed ACL, any matching
+ * resource is accepted. In a checkout, the command appears as `npm run -s millrace -- acl add`.
+ */
 export function namesAcl(output: string, acl: Acl): boolean {
   const commands = output.matchAll(
     /millrace (?:-- )?acl add --user (\S+) --([a-z-]+) '?([^\s']+)'? (?:--\S+ )*?--allow ([a-z,-]+)/g,
@@ -74,7 +78,7 @@ export function namesAcl(output: string, acl: Acl): boolean {
   )
 }
 
-/** One shop on its own cluster, which lives through all removals. */
+/** A shop with its own cluster, which is reused for all ACL removals. */
 export class AclTrial {
   readonly directory = mkdtempSync(join(tmpdir(), 'millrace-shop-acls-'))
   readonly #options: RemovalOptions
@@ -94,7 +98,8 @@ export class AclTrial {
     const options = { directory, adminConfig, registryUrl, databaseUrl: database.url, ordersPerSecond: 10 }
     const shop = this.#own(await Shop.open(options))
 
-    // Orders and jobs pile up first, so that a service that starts without an ACL has something to skip.
+    // Build up a backlog of orders and jobs first, to detect a service that skips records when it starts without an
+    // ACL.
     shop.start('checkout')
     shop.start('billing')
     await this.#startWithout(
@@ -104,7 +109,7 @@ export class AclTrial {
     )
     shop.start()
     const others = removals.filter(({ situation, user }) => situation !== 'first start' || user === SUPPORT.user)
-    // Support's first run must come before its others.
+    // Test the `support` user's first-start removals before its other ones.
     for (const removal of others.toSorted(
       (a, b) => Number(b.situation === 'first start') - Number(a.situation === 'first start'),
     )) {
@@ -130,9 +135,12 @@ export class AclTrial {
     return part
   }
 
-  /** A service has only one first start, so it lacks all of these ACLs, and gets each once it has named it. */
+  /**
+   * Starts a service without any of these ACLs, since it has only one first start. Grants each ACL once the service
+   * reports it.
+   */
   async #startWithout(shop: Shop, admin: Admin, removals: readonly Removal[]): Promise<void> {
-    // A source connector creates its topic only if that is missing.
+    // Delete the topic, because a source connector creates it only if it is missing.
     const createsTopic = removals.some(({ name }) => name === 'customers create topic customers')
     if (createsTopic) await admin.deleteTopic('customers')
     for (const { acl } of removals) await remove(admin, acl)
@@ -152,7 +160,10 @@ export class AclTrial {
     await this.#grantWhenNamed(admin, removal, () => shop.output(service).slice(before))
   }
 
-  /** Support runs in this process, and names an ACL in its error or in a warning. */
+  /**
+   * Sends back dead letters as the `support` user without an ACL. This runs in-process, and must name the ACL in an
+   * error or warning.
+   */
   async #sendBackWithout(shop: Shop, { admin, deadLetters }: Client, removal: Removal): Promise<void> {
     const hasWaiting = async (): Promise<boolean> => (await deadLetters.list('emails.dead')).waiting > 0
     if (!(await until(hasWaiting, RECOVERY_TIMEOUT_MS))) throw new Error('No e-mail became a dead letter.')
@@ -165,7 +176,7 @@ export class AclTrial {
     await sending
     process.off('warning', print)
     await sleep(PROPAGATION_MS)
-    // With the ACL it must succeed. The first success also creates the progress, which later runs read.
+    // With the ACL restored, this must succeed. The first success also stores the progress that later runs read.
     await shop.sendBack()
   }
 
@@ -185,12 +196,12 @@ async function remove(admin: Admin, acl: Acl): Promise<void> {
   await sleep(PROPAGATION_MS)
 }
 
-/** Waits until orders that are placed from now on have reached both ends of the pipeline, so that every service works again. */
+/** Waits until newly placed orders reach both outputs of the pipeline, which shows that every service works again. */
 async function untilFlowing(shop: Shop): Promise<void> {
   const earlier = new Set(shop.ledger.orders().map(({ id }) => id))
   const later = () =>
     shop.ledger.orders().filter(({ id, acknowledgement }) => acknowledgement !== null && !earlier.has(id))
-  // Ten orders nearly always include one of a new customer, which also needs CDC.
+  // Ten orders almost always include one from a new customer, which also exercises CDC.
   const target = shop.placed() + 10
   const isFlowing = async (): Promise<boolean> => {
     const [row] = await query<{ orders: number | null }>(

@@ -37,7 +37,7 @@ export async function traceOrder(): Promise<Trace> {
   const ended = SERVICES.map((name) => import(`../../../../examples/shop/src/services/${name}.ts`))
 
   await findTrace(exporter, (spans) => has(spans, 'process emails') && has(spans, 'send revenue'))
-  // The orders so far have waited for the services to start.
+  // Ignore the earlier orders, whose traces include the services' startup.
   const early = new Set(exporter.getFinishedSpans())
   const isDeadLettered = (spans: Trace): boolean =>
     !spans.some((span) => early.has(span)) && UNTIL_DEAD_LETTER.every((name) => has(spans, name))
@@ -45,12 +45,12 @@ export async function traceOrder(): Promise<Trace> {
   await sendBack(file)
   const found = await findTrace(exporter, (spans) => isDeadLettered(spans) && has(spans, 'process emails'))
   process.emit('SIGTERM', 'SIGTERM')
-  // Here the services share a client, which the first of them closes.
+  // Ignore errors: the services share one client here, and the first to stop closes it.
   await Promise.allSettled(ended)
   return found
 }
 
-/** Returns the properties file. */
+/** Sets up the services' environment, and returns the path of their properties file. */
 function prepareEnvironment(cluster: TestCluster, directory: string): string {
   const file = join(directory, 'shop.properties')
   writeFileSync(file, `bootstrap.servers=${cluster.bootstrap.join()}\nschema.registry.url=${cluster.registry}\n`)

@@ -4,15 +4,15 @@ import type { ReadableSpan } from '@opentelemetry/sdk-trace'
 /** A span in the tree of its trace. */
 export interface SpanRow {
   readonly depth: number
-  /** With the consumer group, if it has one. */
+  /** The span's name, including its consumer group if it has one. */
   readonly name: string
-  /** Since the start of the trace. */
+  /** The start time, relative to the start of the trace. */
   readonly startMs: number
   readonly durationMs: number
   readonly error: string | null
 }
 
-/** Each span is followed by its children, the earliest first. */
+/** Orders the spans depth-first, with siblings by start time. */
 export function waterfall(spans: readonly ReadableSpan[]): SpanRow[] {
   const start = (span: ReadableSpan): number => hrTimeToMilliseconds(span.startTime)
   const firstMs = Math.min(...spans.map(start))
@@ -41,7 +41,7 @@ rect { fill: #8c959f }
 .failed { fill: #e5534b }
 @media (prefers-color-scheme: dark) { text { fill: #e6edf3 } }`
 
-/** An SVG picture. */
+/** Draws the spans as an SVG waterfall chart. */
 export function drawWaterfall(rows: readonly SpanRow[]): string {
   const totalMs = Math.max(...rows.map(({ startMs, durationMs }) => startMs + durationMs))
   const height = (rows.length + 1) * ROW + 8

@@ -1,4 +1,4 @@
-// A debug bundle of the running shop must have none of its passwords, keys or records.
+// Checks that a debug bundle of the running shop contains no passwords, keys or records.
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { gunzipSync } from 'node:zlib'
@@ -13,7 +13,7 @@ export const DEBUG_BUNDLE: ShopEvent = {
   exclusive: ['node', 'cutover'],
   run: async (deployment) => {
     const { site, shop } = deployment
-    // At the most verbose level, the logs also cover a login and the requests that carry records.
+    // Use the most verbose log level, so that the logs cover a login and requests that carry records.
     await site.run('debug', 'millrace log level warn', { warn: 'debug' })
     await deployment.restart('checkout')
     await deployment.more()
@@ -51,7 +51,7 @@ function findSecrets({ directory, site }: Deployment): Readonly<Record<'password
   }
 }
 
-/** Returns a text, and the forms in which programs print its bytes. */
+/** Returns a string and the encodings in which its bytes might appear in output. */
 function encodings(text: string): readonly string[] {
   const bytes = Buffer.from(text)
   return [text, bytes.toString('base64'), bytes.toString('hex'), bytes.join()]

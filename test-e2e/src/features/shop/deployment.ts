@@ -1,4 +1,5 @@
-// The shop as an operator has it: a secured site, a database, and services that are started from a copy of their sources.
+// A production-like deployment of the shop: a secured cluster, a database, and services that run from a copy of their
+// sources.
 import { copyFileSync, cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -15,21 +16,21 @@ import { ADMIN_CONFIG, type Load, Site } from '../manual/site.ts'
 
 const EXAMPLE = join(import.meta.dirname, '../../../../examples/shop')
 const ORDERS_PER_SECOND = 10
-/** So many new orders and e-mails show that the shop works. */
+/** The number of new orders and e-mails that shows that the shop is working. */
 const PROGRESS = 10
-/** It detects a hang, also on a busy machine. */
+/** A timeout that only detects hangs, and is generous enough for a busy machine. */
 export const TIMEOUT_MS = 180_000
-/** The node of each site that is not started at first. */
+/** The ID of each cluster's spare node, which is not started initially. */
 export const SPARE = 4
 
-/** Lets an order have one payment reminder or none. */
+/** Returns a late payment, for which the checks accept either one reminder or none. */
 export function latePayment(orderId: string): Payment {
   return { orderId, invoicedAt: 0, paidAt: Infinity }
 }
 
 export interface ShopSite {
   readonly site: Site
-  /** Of all nodes, separated by commas. */
+  /** The comma-separated schema registry URLs of all nodes. */
   readonly registryUrl: string
 }
 
@@ -43,7 +44,7 @@ function openSite(settings: (id: number) => readonly string[], program?: NodePro
     settings: ({ id }, directory) => {
       const bucket = join(directory, 'bucket')
       mkdirSync(bucket, { recursive: true })
-      // A restore waits for the lease of the lost cluster.
+      // Use a short lease, because a restore waits for the lost cluster's lease to expire.
       return [`remote.log.storage.url=${pathToFileURL(bucket).href}`, 'remote.log.owner.lease.ms=8000', ...settings(id)]
     },
   })
@@ -65,9 +66,9 @@ export async function until(what: string, isTrue: () => boolean | Promise<boolea
 
 export class Deployment implements Load {
   readonly shop: Shop
-  /** Has the ledger, and the properties file and the log of each service. */
+  /** The directory with the ledger and with each service's properties file and log. */
   readonly directory: string
-  /** Writes off what a failover or a restore has lost. */
+  /** Adjusts the checked data for the losses expected from a failover or restore. */
   amend = (facts: Facts): Facts => facts
   #current: ShopSite
   readonly #sites: Site[]
@@ -80,7 +81,7 @@ export class Deployment implements Load {
     first.site.load = this
   }
 
-  /** Starts the nodes, by default those of this checkout, and the services. */
+  /** Starts the nodes and the services. The nodes run this checkout unless `program` is given. */
   static async open(databaseUrl: string, program?: NodeProgram): Promise<Deployment> {
     const { listenerOf, registryUrl } = await registryListeners()
     const site = await openSite((id) => [`schema.registry.listener=${listenerOf(id)}`], program)
@@ -123,7 +124,7 @@ export class Deployment implements Load {
     return site
   }
 
-  /** Lets later events and verdicts use this site. It does not move the services. */
+  /** Makes later events and checks use this cluster. The services are not moved. */
   switchTo(next: ShopSite): void {
     this.#current = next
     next.site.load = this
@@ -167,13 +168,13 @@ export class Deployment implements Load {
     this.shop.start(service)
   }
 
-  /** Returns a function that resolves when the service has printed a text since this call. */
+  /** Returns a function that waits for a string to appear in the service's output from now on. */
   watch(service: Service): (text: string) => Promise<void> {
     const from = this.shop.output(service).length
     return (text) => until(`${service} to print "${text}"`, () => this.shop.output(service).includes(text, from))
   }
 
-  /** Reads the configuration of a service that is a connector, or sends another request for it to its worker. */
+  /** Reads a connector's configuration from its worker, or sends `request` to the same endpoint. */
   async connectorConfig(service: Service, request?: RequestInit): Promise<Record<string, string>> {
     const worker = /^listeners=(.*)$/m.exec(this.read(`${service}.properties`))?.[1]
     const response = await fetch(`${worker}/connectors/${service}/config`, request)
@@ -194,7 +195,7 @@ export class Deployment implements Load {
     return readFileSync(join(this.directory, file), 'utf8')
   }
 
-  /** Changes a file of `directory`. The services see that at their next start. */
+  /** Edits a file in `directory`. Services pick up the change at their next start. */
   edit(file: string, from: string | RegExp, to: string): void {
     const text = this.read(file)
     if (!(typeof from === 'string' ? text.includes(from) : from.test(text)))
@@ -202,7 +203,7 @@ export class Deployment implements Load {
     writeFileSync(join(this.directory, file), text.replace(from, to))
   }
 
-  /** With `keep`, the `directories` remain. */
+  /** Stops everything. If `keep` is set, the `directories` are not deleted. */
   async close(keep = false): Promise<void> {
     try {
       await this.shop.close()

@@ -1,11 +1,14 @@
 import type { Deployment } from './deployment.ts'
 
-/** Something that happens to the running shop. It rejects unless it has really happened. */
+/** A fault or operation that is applied to the running shop. `run` rejects if it did not take effect. */
 export interface ShopEvent {
   readonly name: string
-  /** What it needs to itself. The manual allows one node down, one drain and one cutover at a time. */
+  /**
+   * The operations that must not overlap with another event's. The manual allows only one node outage, drain or cutover
+   * at a time.
+   */
   readonly exclusive?: readonly ('node' | 'drain' | 'cutover')[]
-  /** Whether the nodes must run the last release when it begins. */
+  /** Whether the nodes must be running the last release when the event begins. */
   readonly beginsOnRelease?: true
   /** Whether the next event needs a new shop. */
   readonly isFinal?: true

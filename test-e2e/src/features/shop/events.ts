@@ -9,7 +9,7 @@ import { RESTORE_EVENTS } from './restore.ts'
 import { SERVICE_EVENTS } from './service-events.ts'
 import { TOPIC_EVENTS } from './topic-events.ts'
 
-/** In an order in which few shops suffice. */
+/** All events, ordered so that the shop rarely has to be redeployed. */
 export const EVENTS: readonly ShopEvent[] = [
   UPGRADE,
   ...TOPIC_EVENTS,
@@ -21,7 +21,7 @@ export const EVENTS: readonly ShopEvent[] = [
   ...RESTORE_EVENTS,
 ]
 
-/** The events of a name such as `kill-billing`, or `kill-billing+broker-killed` for two at once. */
+/** Parses an event name such as `kill-billing`, or `kill-billing+broker-killed` for two concurrent events. */
 export function eventsNamed(names: string): ShopEvent[] {
   const events = names.split('+').map((name) => {
     const event = EVENTS.find((candidate) => candidate.name === name)
@@ -38,7 +38,7 @@ function canCoincide(events: readonly ShopEvent[]): boolean {
   return new Set(needs).size === needs.length
 }
 
-/** The seed determines the sequence. */
+/** Yields random pairs of events, determined by the seed. */
 export function* randomPairs(seed: number, count: number): Generator<readonly ShopEvent[]> {
   const chance = seededRandom(seed)
   const pick = (): ShopEvent => EVENTS[Math.floor(chance() * EVENTS.length)] as ShopEvent

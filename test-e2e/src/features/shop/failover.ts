@@ -1,4 +1,5 @@
-// The first site is lost with the shop's services, and they start again on a second one, as docs/operate/disaster-recovery.md says.
+// Loses the first cluster and the shop's services, and fails over to a second cluster as described in
+// docs/operate/disaster-recovery.md.
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect } from 'vitest'
@@ -23,13 +24,13 @@ const ORDER_ID = /[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}/
 
 const REMINDERS = 'payment-reminders'
 
-/** By topic, the offsets of its partitions from which the promotion says that records are missing. */
+/** The first missing offset of each partition, by topic, as reported by the promotion. */
 type Ends = ReadonlyMap<string, readonly number[]>
 
 interface Stored {
   readonly partition: number
   readonly offset: number
-  /** The bytes of both, as Latin-1. */
+  /** The key and value bytes, decoded as Latin-1. */
   readonly key: string
   readonly value: string
 }
@@ -63,7 +64,10 @@ export const FAILOVER: ShopEvent = {
   },
 }
 
-/** The second site is paused first, so that there is something to lose. Returns the IDs of the lost nodes. */
+/**
+ * Kills the first cluster, and returns its node IDs. The second is paused beforehand, so that some records are not
+ * mirrored.
+ */
 async function loseFirstSite({ shop, site: first }: Deployment, second: Site): Promise<number[]> {
   const nodes = first.running()
   await Promise.all(second.running().map((node) => node.kill('SIGSTOP')))
@@ -85,9 +89,12 @@ async function promote(site: Site): Promise<Ends> {
   return new Map(losses.map(({ topic, ends }) => [topic, ends]))
 }
 
-/** Compares the copies with the disks of the lost site: exactly the records from the printed offsets on must be missing. */
+/**
+ * Compares the mirror topics with the lost cluster's disks. Exactly the records from the reported offsets on must be
+ * missing.
+ */
 async function checkEnds(first: Site, second: Site, ends: Ends): Promise<void> {
-  // Compaction removes records only on the source.
+  // Skip compacted topics, because only the source has been compacted.
   const topics = TOPICS.filter(({ isCompacted }) => !isCompacted)
   await until('the lost site to serve its records', async () => {
     for (const { name } of topics) await first.whole(name)
@@ -97,7 +104,7 @@ async function checkEnds(first: Site, second: Site, ends: Ends): Promise<void> {
     const written = await read(first, name, { committedOnly: false })
     const kept = below(written, ends.get(name))
     const copy = await read(second, name, { committedOnly: false })
-    // The scheduler has been delivering since the promotion.
+    // Ignore the reminders that the scheduler has delivered since the promotion.
     expect(name === REMINDERS ? below(copy, ends.get(name)) : copy, `the copy of ${name}`).toEqual(kept)
     if (name === 'orders') expect(kept.length, 'the orders that were not lost').toBeLessThan(written.length)
   }
@@ -117,8 +124,9 @@ async function read({ client }: Site, topic: string, options = { committedOnly: 
 }
 
 /**
- * Derives from the promoted copies what must become of each order of the ledger, before any service runs there. An order is lost unless the copy has it.
- * It keeps the invoice and the e-mail job that were copied, and gets another of each if billing's copied offset makes it read the order again.
+ * Derives each order's expected outcome from the promoted mirrors, before any service runs on them. An order that was
+ * not mirrored is lost. A mirrored invoice or e-mail job remains, and is duplicated if billing's mirrored offset makes
+ * it reread the order.
  */
 async function writeOff(deployment: Deployment, ends: Ends): Promise<(facts: Facts) => Facts> {
   const { shop, site } = deployment
@@ -138,7 +146,7 @@ async function writeOff(deployment: Deployment, ends: Ends): Promise<(facts: Fac
   const surplus = [...invoiced].filter((id) => lost.has(id) || reread.has(id))
   const amendReminders = await writeOffReminders(deployment, ends, { copied, reread, lost })
   return (facts) => {
-    // `delete` is true once for each order, so that any further invoice is still judged.
+    // Excuse only one surplus invoice per order: `pending.delete` returns true just once.
     const pending = new Set(surplus)
     return {
       ...amendReminders(facts),
@@ -150,8 +158,9 @@ async function writeOff(deployment: Deployment, ends: Ends): Promise<(facts: Fac
 }
 
 /**
- * An order can get a payment reminder from the copy of the topic, from that of its schedule, and from being billed again. With none of these its reminder
- * is lost, and with several it may be repeated. A payment did not stop a reminder that is still waiting in the copy.
+ * Adjusts the expected payment reminders. An order's reminder can come from the mirrored topic, the mirrored schedule
+ * or repeated billing. It is lost if none applies, and may be duplicated if several do. A reminder that is still in the
+ * mirrored schedule was not cancelled by its payment.
  */
 async function writeOffReminders(
   { shop, site }: Deployment,
@@ -178,7 +187,10 @@ async function writeOffReminders(
   }
 }
 
-/** The state, the offsets and the results of streams end at different moments, so the totals and reminders are computed again from the orders that are left. */
+/**
+ * Recomputes totals and reminders from the surviving orders, because the streams state, offsets and results were
+ * mirrored up to different points.
+ */
 async function recomputeRevenue({ shop, site, directory }: Deployment): Promise<void> {
   const { admin } = site.client
   await admin.groups.delete('revenue')

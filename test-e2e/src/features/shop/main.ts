@@ -1,4 +1,5 @@
-// Lets the shop of examples/shop live through events on a secured cluster, under load, with a verdict from its ledger after each.
+// Applies faults and operations to examples/shop on a secured cluster under load, and checks the data against its
+// ledger after each.
 // Takes up to half an hour for all events, and needs PostgreSQL.
 import { cleanAtSignal, exitWith, program } from '../../harness/program.ts'
 import { markdownTable } from '../../harness/report/markdown-table.ts'

@@ -15,7 +15,9 @@ import {
   untilStatus,
 } from './second-site.ts'
 
-/** The services with a consumer group. They write, too, and have to wait for the promotion with that. */
+/**
+ * The consumer group of each service that has one. These services also produce, which has to wait for the promotion.
+ */
 const CONSUMERS = { reports: 'connect-reports', revenue: 'revenue', billing: 'billing' } as const
 
 export const MIGRATION: ShopEvent = {
@@ -24,16 +26,16 @@ export const MIGRATION: ShopEvent = {
   run: async (deployment, others) => {
     const first = deployment.site
     const second = await openSecondSite(deployment)
-    // Until the cutover, changes are made on the source. They may create topics.
+    // Wait for any concurrent event, which still acts on the source and may create topics.
     await others
-    // The second site must know which dead letters were sent back.
+    // Send back a dead letter now, to test that the second cluster knows that it was sent.
     await until('a dead letter to send back', async () => (await deployment.shop.sendBack()) > 0)
     await copyTopics(second.site)
     await untilInStep(first, second.site)
     await createUsers(deployment, second.site)
     await grantReadingOrigins(second.site)
     await cutOver(deployment, second)
-    // Streams delete the records of repartition topics as soon as they are processed.
+    // Skip repartition topics, because streams deletes their records as soon as they are processed.
     const kept = (await deployment.topics()).filter((name) => !/^__|-repartition$/.test(name))
     const verified = await second.site.run('from-kafka', 'millrace migrate verify', {
       verify: `verify ${kept.join(' ')}`,
@@ -46,7 +48,7 @@ export const MIGRATION: ShopEvent = {
 
 async function cutOver(deployment: Deployment, second: ShopSite): Promise<void> {
   const { shop, site: first } = deployment
-  // This early, so that overdue reminders are waiting at the promotion.
+  // Do this early, so that overdue reminders are pending at the promotion.
   await first.run('from-kafka', 'millrace topic alter orders --config', { orders: 'payment-reminders' })
   for (const [service, group] of Object.entries(CONSUMERS) as [keyof typeof CONSUMERS, string][]) {
     await shop.stop(service)

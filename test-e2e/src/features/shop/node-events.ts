@@ -1,4 +1,4 @@
-// Nodes that are killed, restarted, upgraded, drained or replaced.
+// Events that kill, restart, upgrade, drain or replace nodes.
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { connect } from 'node:tls'
@@ -27,7 +27,7 @@ function procedureEvent(name: string, procedures: readonly Procedure[], procedur
   return { name, exclusive: ['node'], run: ({ site }) => carryOut(site, procedures, procedure) }
 }
 
-/** The shop must go on while the node is down. */
+/** Returns an event that kills a node. The shop must keep working while it is down. */
 function killed(name: string, choose: (site: Site) => Promise<number | null | undefined>): ShopEvent {
   return {
     name,

@@ -13,7 +13,7 @@ import type { ShopEvent } from './event.ts'
 
 const NODES = [1, 2, 3]
 
-/** What the world outside the cluster knew when the cluster was lost. */
+/** The state outside the cluster at the moment when the cluster was lost. */
 interface Loss {
   readonly orders: readonly LedgerOrder[]
   readonly revenue: readonly RevenueRow[]
@@ -32,7 +32,7 @@ function clusterLost(name: string, services: 'running' | 'killed'): ShopEvent {
       const { shop, site } = deployment
       await others
       const { saved, savedPayments } = await takePoint(deployment)
-      // The state of streams, the replication slot and the table of reports move beyond the point.
+      // Let the streams state, the replication slot and the reports table advance past the restore point.
       await deployment.ready()
       await shop.sendBack()
       await Promise.all(site.running().map((node) => node.kill('SIGKILL')))
@@ -59,9 +59,13 @@ export const RESTORE_EVENTS = [
   clusterLost('cluster-and-services-lost', 'killed'),
 ]
 
-/** The point has dead letters that were sent back, and the timers and scheduled reminders of the last orders. Returns what it must have. */
+/**
+ * Takes a restore point that includes redriven dead letters, timers and scheduled reminders. Returns the orders and
+ * payments that it must contain.
+ */
 async function takePoint({ shop, site }: Deployment): Promise<{ saved: ReadonlySet<string>; savedPayments: number }> {
-  // The cluster may have been upgraded by an earlier event, and a later point could leave nothing to lose.
+  // Enable backups explicitly, in case an earlier event upgraded the cluster. The long interval prevents a later
+  // restore point, which could leave nothing to lose.
   const changes = { 'log.backup.enable': 'true', 'backup.interval.ms': '3600000' }
   await site.client.admin.configs.alter([{ type: 'broker', changes }])
   await until('a dead letter to send back', async () => (await shop.sendBack()) > 0)
@@ -104,13 +108,19 @@ function hasEnded({ hour }: RevenueRow): boolean {
   return Date.now() >= Date.parse(hour) + 3_600_000
 }
 
-/** PostgreSQL has counted lost orders, and keeps such a row until it gets a total of as many orders. */
+/**
+ * Whether the surviving orders outnumber those in each current revenue row. Until they do, PostgreSQL keeps the old
+ * row, which includes lost orders.
+ */
 function isOutnumbered(orders: readonly LedgerOrder[], { revenue, lost }: Loss): boolean {
   const kept = orders.filter(({ id, acknowledgement }) => acknowledgement !== null && !lost.has(id))
   return revenue.every((row) => hasEnded(row) || ordersIn(row, kept).length > row.orders)
 }
 
-/** Removes the lost orders, and their effects outside the cluster. Nothing that the topics have is excused, except a reminder whose cancellation was lost. */
+/**
+ * Removes the lost orders and their external effects from the data to check. Records in the topics are still checked
+ * strictly, except for reminders whose cancellation was lost.
+ */
 function writeOff(facts: Facts, loss: Loss): Facts {
   const invoiced = new Set(facts.invoices.map(({ orderId }) => orderId))
   const unanswered = new Set(facts.orders.filter((order) => order.acknowledgement === null).map(({ id }) => id))
@@ -118,7 +128,7 @@ function writeOff(facts: Facts, loss: Loss): Facts {
   const gone = loss.orders.filter(({ id }) => loss.lost.has(id) || (unanswered.has(id) && !invoiced.has(id)))
   const goneIds = new Set(gone.map(({ id }) => id))
   const orders = facts.orders.filter(({ id }) => !goneIds.has(id))
-  // If the hour has ended meanwhile, no new total replaces one that includes lost orders.
+  // Correct the totals of past hours, which still include lost orders because no new total will replace them.
   const revenue = facts.revenue.flatMap((row) => {
     const isUnchanged = loss.revenue.some((before) => isDeepStrictEqual(before, row))
     if (!isUnchanged || !hasEnded(row) || ordersIn(row, gone).length === 0) return [row]

@@ -1,4 +1,4 @@
-// Lets events happen to a running shop, and asks for its verdict after each.
+// Applies events to a running shop, and checks its data after each.
 import { type DatabaseServer, startDatabase } from '../../../../examples/shop/src/run/database.ts'
 import { LAST_RELEASE, releasedProgram } from '../../harness/cluster/released-program.ts'
 import { Deployment } from './deployment.ts'
@@ -8,11 +8,11 @@ export interface Outcome {
   /** The names of the events, joined by `+`. */
   readonly event: string
   readonly seconds: number
-  /** The orders that were acknowledged since the previous verdict. */
+  /** The number of orders acknowledged since the previous check. */
   readonly orders: number
-  /** The services that exited with an error and were restarted, with how often. That alone is no problem. */
+  /** How often each service exited with an error and was restarted. A crash alone is not a failure. */
   readonly crashes: Readonly<Record<string, number>>
-  /** Empty if the events happened, orders flow again, and the ledger agrees. */
+  /** The problems found. Empty if the events took effect, orders are flowing again and the data matches the ledger. */
   readonly problems: readonly string[]
   /** After a problem, the directories that have the logs. */
   readonly logs: readonly string[]
@@ -23,7 +23,7 @@ export class EventRunner {
   #deployment: Deployment | null = null
   #isClosed = false
 
-  /** Runs the events at once, on the shop that the previous ones have left if that is possible. */
+  /** Runs the events concurrently, reusing the previous deployment if possible. */
   async run(events: readonly ShopEvent[]): Promise<Outcome> {
     const deployment = await this.#deploymentFor(events)
     const [startMs, placed, crashed] = [performance.now(), deployment.shop.placed(), deployment.crashes()]

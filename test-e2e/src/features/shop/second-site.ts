@@ -1,4 +1,4 @@
-// What a migration and a failover have in common: a second secured site that copies the first.
+// A second secured cluster that mirrors the first. Both the migration and the failover use it.
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { aclsFor } from '@millrace/client'
@@ -9,7 +9,7 @@ import type { Page } from '../manual/page.ts'
 import { ADMIN_CONFIG, type Site } from '../manual/site.ts'
 import { type Deployment, registryListeners, type ShopSite, TIMEOUT_MS, until } from './deployment.ts'
 
-/** The settings of a service that do not depend on the cluster: those of a Connect worker. */
+/** Matches the Connect worker settings in a service's properties file, which do not depend on the cluster. */
 const WORKER_SETTINGS = /^group\.id=[^]*/m
 
 const ALL_TOPICS = { " 'orders*'": '' }
@@ -19,7 +19,7 @@ interface Status {
   readonly groups: readonly { readonly group: string; readonly state: string }[]
 }
 
-/** Starts a site that copies all topics of the current one, as a user with the ACLs of a migration. */
+/** Starts a cluster that mirrors all topics of the current one, as a user with the migration ACLs. */
 export async function openSecondSite(deployment: Deployment): Promise<ShopSite> {
   const { site, registryUrl } = deployment
   const password = crypto.randomUUID()
@@ -34,12 +34,15 @@ export async function openSecondSite(deployment: Deployment): Promise<ShopSite> 
   return { site: second, registryUrl: await enableRegistry(second) }
 }
 
-/** Starts copying the topics that have no copy yet. */
+/** Starts mirroring the topics that are not mirrored yet. */
 export async function copyTopics(site: Site): Promise<void> {
   await repeat(site, 'from-kafka', 'millrace migrate start', ALL_TOPICS)
 }
 
-/** A registry that ran earlier would have created `_schemas`, and only a new topic can be a copy. Returns its URLs. */
+/**
+ * Enables the schema registry and returns its URLs. If it ran earlier it would create `_schemas`, and an existing topic
+ * cannot become a mirror.
+ */
 async function enableRegistry(site: Site): Promise<string> {
   const { listenerOf, registryUrl } = await registryListeners()
   for (const { id } of site.cluster.nodes) site.set(id, 'schema.registry.listener', listenerOf(id))
@@ -51,7 +54,7 @@ async function enableRegistry(site: Site): Promise<string> {
   return registryUrl
 }
 
-/** Repeats a command of the manual until it succeeds, as its page says. Returns what it printed then. */
+/** Retries a command from the manual until it succeeds, as the manual advises, and returns its output. */
 export function repeat(site: Site, page: Page, words: string, changes?: Record<string, string>): Promise<string> {
   return waitFor(words, TIMEOUT_MS, () => site.run(page, words, changes), 1000)
 }
@@ -64,7 +67,7 @@ export async function untilStatus(site: Site, what: string, isReached: (status: 
   })
 }
 
-/** Resolves when the second site follows the first, with all its current partitions and ACLs. */
+/** Waits until the second cluster has caught up with the first, including all partitions and ACLs. */
 export async function untilInStep(first: Site, second: Site): Promise<void> {
   const layoutOf = async ({ client }: Site): Promise<string[]> => {
     const topics = (await client.admin.listTopics()).filter(({ name }) => !name.startsWith('__'))
@@ -87,7 +90,7 @@ function passwordOf(deployment: Deployment, user: string): string {
   return /password="([^"]*)"/.exec(deployment.read(`${user}.properties`))?.[1] ?? ''
 }
 
-/** Credentials are not copied. ACLs are. */
+/** Creates the users on the second cluster, because a migration copies ACLs but not credentials. */
 export async function createUsers(deployment: Deployment, { client }: Site): Promise<void> {
   const mechanism = 'SCRAM-SHA-512'
   await client.admin.scram.set(
@@ -95,7 +98,7 @@ export async function createUsers(deployment: Deployment, { client }: Site): Pro
   )
 }
 
-/** Streams and send-back read the settings of these topics to recognize them as copies. */
+/** Grants access to topic configs, which streams and dead letter redrive read to recognize mirrored topics. */
 export async function grantReadingOrigins(site: Site): Promise<void> {
   for (const [user, topic] of [
     ['revenue', 'orders'],
@@ -109,7 +112,7 @@ export async function grantReadingOrigins(site: Site): Promise<void> {
     })
 }
 
-/** Points the properties file of a user to the site, from the next start of its service on. */
+/** Points a user's properties file at this cluster. It takes effect when the service next starts. */
 export function pointTo(deployment: Deployment, user: string, { site, registryUrl }: ShopSite): void {
   const file = `${user}.properties`
   const login = { user, password: passwordOf(deployment, user) }
@@ -120,7 +123,7 @@ export function pointTo(deployment: Deployment, user: string, { site, registryUr
   )
 }
 
-/** Neither the settings nor the progress of a share group are copied. */
+/** Sets up the share group by hand, because a migration copies neither its settings nor its progress. */
 export async function prepareQueue(site: Site, position: '--to-earliest' | '--to-latest'): Promise<void> {
   const group = 'emails'
   await site.run('share-groups', 'millrace group reset-offsets thumbnails', {

@@ -1,4 +1,4 @@
-// Services that are killed or redeployed, or lose their password or a permission.
+// Events that kill or redeploy a service, or revoke its password or a permission.
 import { randomBytes } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -65,7 +65,7 @@ function redeployed(service: Service): ShopEvent {
   return { name: `redeploy-${service}`, run: (deployment) => CHANGES[service](deployment, service, ++lastVersion) }
 }
 
-/** For each service, a permission without which no order gets through it. */
+/** For each service, a permission that it needs in order to process any order. */
 const PERMISSIONS = {
   checkout: ['orders', 'write'],
   customers: ['customers', 'write'],

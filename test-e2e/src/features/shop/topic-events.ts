@@ -1,4 +1,4 @@
-// Changes of topics and schemas.
+// Events that change topics and schemas.
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -21,7 +21,7 @@ const WRITERS: Readonly<Record<string, Service>> = {
   emails: 'billing',
   'emails.dead': 'emails',
 }
-/** It has few keys, which may all map to its former partitions. */
+/** A topic with so few keys that none may map to a newly added partition. */
 const FEW_KEYS = 'revenue'
 
 function partitionsAdded(topic: string): ShopEvent {
@@ -34,7 +34,8 @@ function partitionsAdded(topic: string): ShopEvent {
       const total = before + ADDED_PARTITIONS
       await site.run('topics-and-groups', 'millrace topic alter orders --partitions', { 6: `${total}`, orders: topic })
       await until('the new partitions', async () => (await admin.describeTopic(topic)).partitions.length === total)
-      // The writer would find them only when its metadata expires. The readers have to find them while they run.
+      // Restart the producer, which would otherwise see the new partitions only when its metadata expires. The
+      // consumers must discover them without a restart.
       await deployment.restart(WRITERS[topic] ?? expect.unreachable(`WRITERS lacks the topic ${topic}`))
       if (topic === FEW_KEYS) return
       const added = Array.from({ length: ADDED_PARTITIONS }, (_, at) => ({ topic, partition: before + at }))
@@ -99,7 +100,10 @@ async function schemaIdAt({ client }: Site, { partition, offset }: Position): Pr
   throw new Error(`orders-${partition} has no offset ${offset}`)
 }
 
-/** The topic is gone for longer than clients wait for one. Nobody touches a service. */
+/**
+ * Returns an event that deletes a topic for longer than clients wait for it, then undeletes it. The services must
+ * recover unaided.
+ */
 function undeleted(topic: string): ShopEvent {
   return {
     name: `undelete-${topic}`,
@@ -107,7 +111,7 @@ function undeleted(topic: string): ShopEvent {
     run: async (deployment, others) => {
       const { site } = deployment
       await others
-      // An earlier event may have upgraded the cluster.
+      // Enable backups and finalize, in case an earlier event upgraded the cluster.
       await site.client.admin.configs.alter([{ type: 'broker', changes: { 'log.backup.enable': 'true' } }])
       await site.run('upgrade', 'millrace cluster finalize', { ' --dry-run': '' })
       await site.run('restore', 'millrace topic delete orders', { orders: topic })

@@ -1,4 +1,5 @@
-// Runs the example with a model in a project of its own. The model and the library that runs it are large, so neither is a dependency of this repository.
+// Runs the streams example that uses a language model in a separate project, because the model and its library are too
+// large to be dependencies of this repository.
 // Takes some minutes. Needs the npm registry and Hugging Face.
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -32,7 +33,7 @@ function install(): void {
   copyFileSync(join(ROOT, EXAMPLE), join(PROJECT, 'support.ts'))
 }
 
-/** The lines that the example prints. It does not exit by itself, unless it fails. */
+/** Runs the example until it has printed `count` lines, and returns them. It exits by itself only if it fails. */
 async function run(broker: string, count: number): Promise<string[]> {
   const cwd = mkdtempSync(join(PROJECT, 'run-'))
   const program = join(dirname(cwd), 'support.ts')

@@ -12,9 +12,9 @@ export interface ScenarioOptions {
 
 const COLUMNS = '(id bigint PRIMARY KEY, item varchar(80) NOT NULL, price decimal(10, 2), amount int)'
 const WRITE_PAUSE_MS = 100
-/** With more rows only the run with --repair finds the differences, which saves a pass. */
+/** Above this many rows, the planted differences are found only in the --repair run, to save a pass. */
 const FEW_ROWS = 100_000
-/** Nobody writes to the keys below, so that a planted difference stays. */
+/** The lowest key that the writer changes. Differences are planted below it, where they cannot be overwritten. */
 const FIRST_WRITTEN = 10
 const PLANTED = ['changed {"id":2} amount', 'missing {"id":1}', 'surplus {"id":-1}']
 
@@ -59,7 +59,7 @@ async function fill({ sql }: Fixture, rows: number): Promise<void> {
     )
 }
 
-/** Updates, deletes, inserts and changes keys all over the table, and one row all the time. */
+/** Keeps inserting, updating, deleting and rekeying rows across the table, and updates one hot row constantly. */
 async function keepWriting({ name, server }: Fixture, rows: number): Promise<AsyncDisposable> {
   const [sql, chance, ending] = [await connect(name, server), seededRandom(rows), new AbortController()]
   const anyId = (): number => FIRST_WRITTEN + 1 + Math.floor(chance() * (rows - FIRST_WRITTEN))
@@ -87,7 +87,7 @@ async function plantInTable({ sql }: Fixture): Promise<void> {
   await sql.query("INSERT INTO orders_copy VALUES (-1, 'surplus', NULL, 0)")
 }
 
-/** Writes records that the database knows nothing of. */
+/** Writes records to the topic that correspond to no change in the database. */
 async function plantInTopic(fixture: Fixture): Promise<void> {
   const topic = fixture.topicOf('orders')
   let event = { after: {} }

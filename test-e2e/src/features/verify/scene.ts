@@ -29,7 +29,7 @@ export interface Report {
   }[]
 }
 
-/** A run of the command, with what it has cost the worker. */
+/** The result of one `verify` command, and the worker's resource use during it. */
 export interface Run {
   readonly code: number
   readonly stdout: string
@@ -78,7 +78,7 @@ export class Fixture implements AsyncDisposable {
     return `${this.sourceOf(table)}.${this.schema}.${table}`
   }
 
-  /** Resolves with the name of the connector when its snapshot is complete. */
+  /** Creates a source connector for a table, and returns its name once the snapshot is complete. */
   async capture(table: string, more: Settings = {}): Promise<string> {
     const { name, server, schema } = this
     const connector = this.sourceOf(table)
@@ -100,7 +100,7 @@ export class Fixture implements AsyncDisposable {
     return connector
   }
 
-  /** The slot of a deleted connector stays, and the server has only a few. */
+  /** Drops the replication slots of deleted connectors, because the server allows only a few. */
   private async dropLeftSlots(): Promise<void> {
     const connectors = (await this.worker.ask('GET', '/connectors')) as readonly string[]
     const idle = await this.sql.query<{ slot_name: string }>(

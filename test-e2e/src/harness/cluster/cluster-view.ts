@@ -5,7 +5,7 @@ import type { ProcessCluster } from './process-cluster.ts'
 import { Wire } from './clients/wire.ts'
 
 export interface PartitionView {
-  /** -1 without a leader. */
+  /** The leader's ID, or -1 if there is none. */
   readonly leader: number
   readonly replicas: readonly number[]
   readonly isr: readonly number[]
@@ -46,7 +46,7 @@ export async function withWire<T>(port: number, use: (wire: Wire) => Promise<T>)
 
 export class ClusterView {
   private readonly cluster: ProcessCluster
-  /** Nodes that are not asked, such as paused ones, which accept connections but never respond. */
+  /** Nodes to skip, such as paused ones, which accept connections but never respond. */
   readonly silent = new Set<number>()
 
   constructor(cluster: ProcessCluster) {
@@ -67,7 +67,6 @@ export class ClusterView {
     throw last
   }
 
-  /** Asks a certain node. */
   askNode<T>(id: number, use: (wire: Wire) => Promise<T>): Promise<T> {
     return withWire(this.cluster.node(id).port, use)
   }
@@ -119,7 +118,10 @@ export class ClusterView {
     if (errorCode !== 0) throw new Error(`CreateTopics for ${name} returned error ${errorCode}: ${errorMessage}`)
   }
 
-  /** Changes a setting of a topic. While nodes start, they may close a connection instead of responding; clients retry, too. */
+  /**
+   * Changes a topic setting. Retries as a client would, because a starting node may close the connection instead of
+   * responding.
+   */
   async setConfig(topic: string, key: string, value: string): Promise<void> {
     const change = (wire: Wire): Promise<unknown> =>
       wire.ask(IncrementalAlterConfigsApi, 1, {

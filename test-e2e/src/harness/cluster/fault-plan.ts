@@ -8,9 +8,9 @@ import type { SupervisedProcess } from './supervised-process.ts'
 export interface Fault {
   /** The time since the end of the previous fault. */
   readonly afterMs: number
-  /** How long the processes are away. */
+  /** How long the processes stay down. */
   readonly forMs: number
-  /** Workers are killed, or paused (SIGSTOP); brokers are always killed. Both by index. */
+  /** Whether the workers are killed or paused (SIGSTOP). Brokers are always killed. Both are listed by index. */
   readonly kind: 'kill' | 'pause'
   readonly workers: readonly number[]
   readonly brokers: readonly number[]
@@ -18,7 +18,7 @@ export interface Fault {
 
 export interface PlanOptions {
   readonly seed: number
-  /** No fault begins or ends later. */
+  /** The time by which all faults must have ended. */
   readonly durationMs: number
   readonly workers: number
   readonly brokers: number
@@ -26,7 +26,7 @@ export interface PlanOptions {
   readonly sessionMs: number
 }
 
-/** How many workers and brokers fail together. Each of these happens before one happens again. */
+/** The combinations of workers and brokers that fail together. All are used before any is repeated. */
 const KINDS = [
   { kind: 'kill', workers: 1, brokers: 0 },
   { kind: 'kill', workers: 0, brokers: 1 },
@@ -63,7 +63,10 @@ export function planFaults(options: PlanOptions): Fault[] {
   }
 }
 
-/** Lets the processes fail, and starts them again. A worker that is to pause gets a message, and must respond with `pauses` and stop itself. */
+/**
+ * Injects a fault, and then brings the processes back. To pause, a worker receives a message, replies with `pauses` and
+ * stops itself.
+ */
 export async function inject(
   { kind, workers, brokers, forMs }: Fault,
   processes: readonly SupervisedProcess[],

@@ -1,4 +1,4 @@
-// A worker for connectors in a process of its own, which tests can kill.
+// A Connect worker in a separate process, which tests can kill.
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { freePorts } from '@millrace/testing'
@@ -8,7 +8,7 @@ import { NodeProcess } from './process-cluster.ts'
 
 const ID = 10
 const MAX_REPLICAS = 3
-/** How long it may be down or paused. */
+/** How long requests are retried while the worker is down or paused. */
 const RESPONSE_MS = 90_000
 const REQUEST_MS = 30_000
 
@@ -16,14 +16,14 @@ export interface WorkerOptions {
   readonly bootstrap: readonly string[]
   /** Whether sources write in transactions. */
   readonly isExact: boolean
-  /** So short that a killed worker does not hold up its successor for long, and long enough for a busy machine. */
+  /** The session timeout. It should let a killed worker be replaced quickly, but tolerate a busy machine. */
   readonly sessionMs: number
 }
 
 export interface WorkerIdentity {
-  /** Names its files. */
+  /** The ID used in the worker's file names. */
   readonly id?: number
-  /** The checkout whose worker and connectors run, instead of this one. */
+  /** The checkout from which to run the worker and connectors. Defaults to the current one. */
   readonly checkout?: string | undefined
 }
 
@@ -43,7 +43,7 @@ export class KillableWorker {
     this.process = process
   }
 
-  /** Its files are in the directory. `configure` starts it. */
+  /** Creates a worker with its files in `directory`. Call `configure` to start it. */
   static async create(directory: string, { id = ID, checkout }: WorkerIdentity = {}): Promise<KillableWorker> {
     const [port = 0] = await freePorts(1)
     return new KillableWorker(
@@ -51,7 +51,7 @@ export class KillableWorker {
     )
   }
 
-  /** Starts it, again if it runs. */
+  /** Starts or restarts the worker with these options. */
   async configure({ bootstrap, isExact, sessionMs }: WorkerOptions): Promise<void> {
     await this.process.kill('SIGTERM')
     const storage = ['config', 'offset', 'status'].flatMap((kind) => [
@@ -78,7 +78,10 @@ export class KillableWorker {
     await this.process.listening()
   }
 
-  /** Kills it and starts it again. Resolves when it is ready: its group waits for the killed process until its session has expired. */
+  /**
+   * Kills and restarts the worker. Resolves when it is ready, which is only after the killed process's session has
+   * expired.
+   */
   async replace(): Promise<void> {
     const { process } = this
     await process.kill('SIGKILL')
@@ -88,7 +91,7 @@ export class KillableWorker {
     await waitFor('the worker is ready again', RESPONSE_MS, () => isReady() || null)
   }
 
-  /** Sends it a request, and retries while it or the cluster is not ready. */
+  /** Sends a REST request to the worker, retrying while the worker or the cluster is not ready. */
   ask(method: string, path: string, body?: object): Promise<unknown> {
     return waitFor(`${method} ${path}`, RESPONSE_MS, async () => {
       const headers = { 'content-type': 'application/json' }

@@ -1,4 +1,5 @@
-// Three nodes in containers with little memory and small disks. The disks are in memory, and count against its limit.
+// Three nodes in containers with little memory and small disks. The disks are in memory and count toward the memory
+// limit.
 import { execFile } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
@@ -16,7 +17,7 @@ const SETTINGS = [
   'journal.file.bytes=1048576',
   'log.retention.check.interval.ms=500',
   'log.segment.delete.delay.ms=100',
-  // On a busy machine a node that is not scheduled must keep its partitions.
+  // Use long timeouts, so that a node that is starved of CPU on a busy machine keeps its partitions.
   'broker.session.timeout.ms=60000',
   'replica.lag.time.max.ms=120000',
 ]
@@ -55,13 +56,13 @@ export class LimitedNode {
     return docker('logs', this.name)
   }
 
-  /** The limit that the kernel has for the container. An engine can ignore the option. */
+  /** Reads the container's memory limit from the kernel, because a container engine may ignore the option. */
   async memoryLimit(): Promise<number> {
     const script = 'cd /sys/fs/cgroup; cat memory.max 2>/dev/null || cat memory/memory.limit_in_bytes'
     return Number(await docker('exec', this.name, 'sh', '-c', script))
   }
 
-  /** Leaves half of what the node needs free. */
+  /** Fills the disk until only half of the node's required free space is left. */
   async fillDisk(): Promise<void> {
     const bytes = `$(($(stat -f -c '%a * %S' ${DATA}) - ${MIN_FREE_BYTES / 2}))`
     await docker('exec', this.name, 'sh', '-c', `head -c ${bytes} /dev/zero >${DATA}/filler`)

@@ -2,7 +2,7 @@ import type { LogLine, ProcessCluster } from './process-cluster.ts'
 
 const LEVELS = ['debug', 'info', 'warn', 'error']
 
-/** Returns invalid log lines, which are not a JSON object with level, time, node and event, and all output on standard error. */
+/** Returns all stderr output, and every log line that is not a JSON object with level, time, node and event. */
 export function badLines(cluster: ProcessCluster): string[] {
   const bad: string[] = []
   for (const node of cluster.nodes) {

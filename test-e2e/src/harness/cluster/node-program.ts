@@ -5,13 +5,19 @@ import { delimiter, join } from 'node:path'
 import { bundledMain } from '../../../../packages/cli/test/bundle.ts'
 
 const root = join(import.meta.dirname, '../../../..')
-/** Tests save CPU time in ways that would distort what the programs of `npm run e2e` measure. */
+/**
+ * Whether this runs under Vitest. Tests take shortcuts to save CPU, which would distort the measurements of
+ * `npm run e2e`.
+ */
 const isTest = process.env['VITEST'] !== undefined
-/** The entry file of the command line's sources. Planted bugs need it, and so do workers, which share classes with the connectors that they load. */
+/**
+ * The CLI's unbundled entry file. It is needed for planted bugs, and for workers, which share classes with the
+ * connectors that they load.
+ */
 export const MAIN = join(root, 'packages/cli/src/main.js')
-/** The entry file of the command line: in tests that of a bundle, which starts faster. */
+/** The CLI's entry file. Tests use a bundle, which starts faster. */
 export const CLI = isTest ? await bundledMain(root) : MAIN
-/** For `node --import`: the program exits when this process does. */
+/** A module for `node --import` that makes a child exit when this process does. */
 export const END_WITH_PARENT = join(import.meta.dirname, 'end-with-parent.ts')
 
 /** Puts the program `millrace` into a directory, and returns a PATH with which shells find it. */
@@ -36,7 +42,7 @@ export const MILLRACE: NodeProgram = {
   command: (configFile) => [process.execPath, CLI, 'server', '--config', configFile],
 }
 
-/** For a JVM that ends before optimized code would pay off. */
+/** Options for a short-lived JVM, for which the optimizing compiler would not pay off. */
 export const SHORT_JVM = ['-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1'] as const
 
 const CLUSTER_ID = 'MkU3OEVBNTcwNTJENDM2Qk'
@@ -47,7 +53,10 @@ const LOG4J = `Configuration:
     Root: {level: WARN, AppenderRef: [{ref: STDOUT}]}
 `
 
-/** Apache Kafka, started from the jars in the directory `libs`. Throws if there is none. `isShort` is for runs that measure nothing. */
+/**
+ * Runs Apache Kafka from the jars in `libs`, and throws if that is not set. `isShort` favors startup time, for runs
+ * that measure nothing.
+ */
 export function apacheKafka({ isShort = isTest, libs = process.env['KAFKA_LIBS'] ?? '' } = {}): NodeProgram {
   if (libs === '') throw new Error('the jars of Apache Kafka are missing: run `npm run setup -- kafka`')
   const classes = ['-cp', `${libs}/*`]

@@ -3,8 +3,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 const MAX_PAUSE_MS = 250
 
 /**
- * The pause of a loop whose last round began at `startedMs` of the monotonic clock. It is `minMs`, and longer if that round was slow: on a busy machine,
- * a loop at a fixed rate takes the CPU time that the nodes need for what it waits for.
+ * Pauses a polling loop for at least `minMs`, and longer if the iteration that began at `startedMs` (monotonic) was
+ * slow. On a busy machine, polling at a fixed rate would take CPU time away from the nodes.
  */
 export function pauseAfter(startedMs: number, minMs: number): Promise<void> {
   return sleep(Math.max(minMs, Math.min(10 * (performance.now() - startedMs), MAX_PAUSE_MS)))

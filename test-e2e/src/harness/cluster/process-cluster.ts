@@ -9,7 +9,10 @@ import { isListening, KillableProcess } from '@millrace/chaos/process'
 import { freePorts } from '../../../../packages/node/testing/src/ports.ts'
 import { MILLRACE, type NodeProgram } from './node-program.ts'
 
-/** Settings for tests of groups and transactions. With the default of 50, each node creates and opens 50 logs for each of the two topics. */
+/**
+ * Gives the offsets and transaction topics few partitions. With the default of 50, each node would create and open 100
+ * logs.
+ */
 export const FEW_INTERNAL_PARTITIONS = [
   'offsets.topic.num.partitions=3',
   'transaction.state.log.num.partitions=3',
@@ -41,11 +44,11 @@ export class NodeProcess extends KillableProcess {
   configFile: string
   /** Settings that take precedence over those in the file, evaluated at each start. Only for Millrace. */
   overrides: () => readonly string[] = () => []
-  /** The standard output of all its processes. */
+  /** The file that collects the node's standard output across restarts. */
   readonly logFile: string
-  /** The standard error of all its processes. */
+  /** The file that collects the node's standard error across restarts. */
   readonly errorFile: string
-  /** `log.dirs`. */
+  /** The node's log directory (`log.dirs`). */
   readonly data: string
   program: NodeProgram
 
@@ -92,7 +95,7 @@ export class NodeProcess extends KillableProcess {
     return this.exitCode
   }
 
-  /** The lines on standard output of all its processes. */
+  /** Returns the node's standard output lines, across all restarts. */
   output(): string[] {
     if (!existsSync(this.logFile)) return []
     return readFileSync(this.logFile, 'utf8')
@@ -100,14 +103,14 @@ export class NodeProcess extends KillableProcess {
       .filter((line) => line !== '')
   }
 
-  /** The log lines of all its processes, beginning with line `from`. Throws if a line is not JSON. */
+  /** Returns the node's parsed log lines from index `from`, across all restarts. Throws if a line is not JSON. */
   lines(from = 0): LogLine[] {
     return this.output()
       .slice(from)
       .map((line) => JSON.parse(line) as LogLine)
   }
 
-  /** The text on standard error of all its processes. */
+  /** Returns the node's standard error, across all restarts. */
   errors(): string {
     return existsSync(this.errorFile) ? readFileSync(this.errorFile, 'utf8') : ''
   }

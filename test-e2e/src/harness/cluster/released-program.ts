@@ -19,7 +19,7 @@ const mains = new Map<string, Promise<string>>()
 /** The releases that the repository has. A shallow clone lacks them. */
 export const releases = RELEASES.filter((commit) => git('cat-file', '-e', `${commit}^{commit}`).status === 0)
 
-/** The nodes of a release. */
+/** Returns the program that runs a release's nodes. */
 export async function releasedProgram(commit: string): Promise<NodeProgram> {
   const main = await releasedMain(commit)
   return { ...MILLRACE, command: (configFile) => [process.execPath, main, 'server', '--config', configFile] }
@@ -32,7 +32,7 @@ export function releasedMain(commit: string): Promise<string> {
   return main
 }
 
-/** The files of a release, in which the command line and streams can run. The first call installs them. */
+/** Returns a checkout of a release in which the CLI and streams can run. The first call installs it. */
 export async function releasedCheckout(commit: string): Promise<string> {
   const directory = join(root, '.cache', `release-${commit}`)
   if (!existsSync(directory)) await createDirectory(directory, (fresh) => install(commit, fresh))
@@ -44,7 +44,7 @@ export async function upgradeNode(cluster: ProcessCluster, id: number): Promise<
   const node = cluster.node(id)
   await node.kill('SIGTERM')
   node.start(MILLRACE)
-  // A node listens before it serves clients. This waits until the cluster has it as a broker again.
+  // Wait until the broker has rejoined the cluster, because a node listens before it serves clients.
   await cluster.startAll()
 }
 
@@ -70,7 +70,7 @@ function install(commit: string, directory: string): void {
   check(archive, 'git archive')
   check(spawnSync('tar', ['-x', '-C', directory], { input: archive.stdout }), 'tar')
   const pnpm = [join(root, 'scripts', 'run.mjs'), 'pnpm']
-  // Without the connectors and the tools of tests.
+  // Install only the CLI and streams, not the connectors or test tools.
   const wanted = ['packages/cli', releasedPath(commit, 'packages/sdk/streams')].filter((path) =>
     existsSync(join(directory, path)),
   )

@@ -17,7 +17,7 @@ export interface SecureOptions {
   readonly tls: boolean
   /** Whether nodes connect to each other with TLS. */
   readonly peers?: boolean
-  /** Their passwords by name. Default: `alice` with `alice-secret`. */
+  /** The passwords by user name. Defaults to `alice` with `alice-secret`. */
   readonly users?: Readonly<Record<string, string>>
 }
 

@@ -10,7 +10,7 @@ export class TestBucket {
   readonly client: S3Client
   /** The value of `remote.log.storage.url`. */
   readonly url: string
-  /** The variables of a process that uses the bucket. */
+  /** The environment variables that a process needs to use the bucket. */
   readonly environment: Readonly<Record<string, string>>
 
   private constructor(server: TestServer) {
@@ -38,7 +38,7 @@ export class TestBucket {
     return bucket
   }
 
-  /** For the nodes of a `ProcessCluster` that has its tiered storage in this bucket. */
+  /** The node program for a `ProcessCluster` that keeps its tiered storage in this bucket. */
   get program(): NodeProgram {
     const variables = Object.entries(this.environment).map(([name, value]) => `${name}=${value}`)
     return {

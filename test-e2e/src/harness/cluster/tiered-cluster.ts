@@ -4,7 +4,7 @@ import { waitFor } from './cluster-view.ts'
 import { FEW_INTERNAL_PARTITIONS, ProcessCluster } from './process-cluster.ts'
 import { TestBucket } from './test-bucket.ts'
 
-/** With the defaults, a run would be over before a local segment is deleted. */
+/** Short intervals. With the defaults, a run would end before any local segment is deleted. */
 const PROMPT = [
   'remote.log.manager.task.interval.ms=200',
   'log.retention.check.interval.ms=200',
@@ -17,7 +17,7 @@ export class TieredCluster {
   readonly bucket: TestBucket
   readonly cluster: ProcessCluster
   readonly client: Client
-  /** Whether the files of the nodes stay, as evidence. */
+  /** Whether the run has failed, in which case the nodes' files are kept. */
   hasFailed = true
 
   private constructor(bucket: TestBucket, cluster: ProcessCluster) {

@@ -9,9 +9,9 @@ export type DatabaseName = (typeof DATABASES)[number]
 export type Row = Readonly<Record<string, unknown>>
 type Server = Pick<TestServer, 'settings'>
 
-/** A connection to a database. It stays quiet when its server is killed. */
+/** A database connection that raises no unhandled error when its server is killed. */
 export interface Sql {
-  /** Runs one or several statements. Returns the rows of a single one. */
+  /** Runs one or more statements. Returns the rows if there is only one. */
   query<R = Row>(text: string): Promise<readonly R[]>
   close(): Promise<void>
 }
@@ -35,7 +35,7 @@ export async function connect(name: DatabaseName, { settings }: Server, database
   }
 }
 
-/** Runs statements, and closes the connection also if they fail. */
+/** Runs statements and closes the connection, even if they fail. */
 export async function queryOnce(sql: Sql, text: string): Promise<readonly Row[]> {
   try {
     return await sql.query(text)

@@ -1,17 +1,17 @@
-/** A column of the table that has every kind. */
+/** One column of the test table that covers every column type. */
 export interface ColumnKind {
   readonly name: string
-  /** The name that it gets before it is read. */
+  /** The name to which the column is renamed before it is read. */
   readonly renamed?: string
-  /** The type, and whatever stands behind it. */
+  /** The SQL type and any modifiers. */
   readonly sql: string
-  /** SQL for its values in two rows. Missing: the database makes them. */
+  /** SQL for the column's values in two rows. Omitted if the database generates them. */
   readonly values?: readonly [string, string]
-  /** The database numbers the rows, so that no two have the same value. */
+  /** Set if the database numbers the column automatically, so that each row has a different value. */
   readonly isNumbered?: true
-  /** Records do not have it: the database only computes it for queries. */
+  /** Set for a virtual column, which is computed only in queries and does not appear in records. */
   readonly isUnread?: true
-  /** SQL for the value as a table has it that the sink creates. Null: it has JSON there. */
+  /** SQL for the expected value in a table that the sink creates, or null if the sink stores it as JSON. */
   readonly created?: string | null
 }
 

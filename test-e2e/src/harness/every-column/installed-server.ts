@@ -12,7 +12,7 @@ import { freePorts } from '@millrace/testing'
 
 export type InstalledName = 'postgresql=18' | 'mysql-server=8'
 
-/** False on machines that cannot install them. Tests that need them are skipped there. */
+/** Whether this machine can install the servers. If not, the tests that need them are skipped. */
 export const CAN_INSTALL = spawnSync('micromamba', ['--version']).status === 0
 if (!CAN_INSTALL)
   process.stdout.write(
@@ -23,7 +23,7 @@ const run = promisify(execFile)
 const START_MS = 120_000
 const LOGIN = { HOST: '127.0.0.1', USER: 'test', PASSWORD: 'test', DATABASE: 'test' }
 
-/** Installs the server if it is missing. Two tests at once share one installation. */
+/** Installs the server if it is missing. Concurrent tests share one installation. */
 export async function ensureInstalled(name: InstalledName | 'seaweedfs=4.18' | 'redis-server'): Promise<string> {
   mkdirSync(TEST_CACHE, { recursive: true })
   const directory = join(TEST_CACHE, `conda-${name.replace('=', '-')}`)
@@ -32,7 +32,10 @@ export async function ensureInstalled(name: InstalledName | 'seaweedfs=4.18' | '
   return directory
 }
 
-/** PostgreSQL refuses to run as root. Its user keeps one capability of root: to enter the directories that lead to the installation. */
+/**
+ * Wraps a command to drop root, as PostgreSQL requires. It keeps one capability, to traverse the directories above the
+ * installation.
+ */
 function withoutRoot(command: readonly string[]): readonly string[] {
   const rights = ['--securebits=+no_setuid_fixup', '--inh-caps=-all,+dac_override', '--ambient-caps=-all,+dac_override']
   const become = ['setpriv', '--reuid=nobody', '--regid=nogroup', '--clear-groups', ...rights]
@@ -45,7 +48,7 @@ interface Installation {
   readonly port: number
 }
 
-/** Makes the first data. Returns the command that runs the server. */
+/** Initializes the data directory, and returns the command that runs the server. */
 async function preparePostgres({ home, directory, port }: Installation): Promise<readonly string[]> {
   const data = join(directory, 'data')
   const passwords = join(directory, 'password')
@@ -89,7 +92,7 @@ async function prepareMysql({ home, directory, port }: Installation): Promise<re
   return [program, ...common, ...network, ...log, '--secure-file-priv=NULL', '--skip-name-resolve']
 }
 
-/** Starts it with an empty directory for its data, on a free port of this machine. */
+/** Starts the server with an empty data directory on a free local port. */
 export async function startInstalled(name: InstalledName): Promise<Pick<TestServer, 'settings'> & AsyncDisposable> {
   const home = await ensureInstalled(name)
   const directory = mkdtempSync(join(tmpdir(), `millrace-${name.split('=')[0]}-`))
@@ -117,7 +120,7 @@ export async function startInstalled(name: InstalledName): Promise<Pick<TestServ
 async function stopProcess(child: ChildProcess): Promise<void> {
   if (child.exitCode !== null || child.signalCode !== null) return
   const gone = once(child, 'exit')
-  // This is the fast way out of PostgreSQL, whose other processes would survive a SIGKILL for a while. MySQL does not know it.
+  // SIGINT is PostgreSQL's fast shutdown; its child processes would outlive a SIGKILL for a while. MySQL needs SIGTERM.
   child.kill(child.spawnargs.some((one) => one.endsWith('mysqld')) ? 'SIGTERM' : 'SIGINT')
   await gone
 }
@@ -129,7 +132,7 @@ export async function waitUntilReady(child: ChildProcess, isReady: () => Promise
   throw new Error('it is not ready')
 }
 
-/** PostgreSQL listens some time before it accepts sessions. */
+/** Whether PostgreSQL accepts sessions, which it does only some time after it starts listening. */
 function acceptsSessions(home: string, port: number): Promise<boolean> {
   return run(join(home, 'bin/pg_isready'), ['--host=127.0.0.1', `--port=${port}`]).then(
     () => true,

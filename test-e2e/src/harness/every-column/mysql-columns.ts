@@ -4,7 +4,7 @@ const FLOAT_MOST = '3.40282e38'
 
 const LARGE_DOC = `'["ä\\\\n\\\\"", -0.0, 1e3, 1e16, 1.5e300, 1e-7, 18446744073709551615, -9223372036854775808, {}, [], ""]'`
 
-/** Every type that MySQL and MariaDB share, and ways to make a column. Each has an ordinary value and an extreme one. */
+/** Every type and column option that MySQL and MariaDB share, each with an ordinary and an extreme value. */
 const SHARED: readonly ColumnKind[] = [
   { name: 'tiny', sql: 'tinyint', values: ['1', '-128'] },
   { name: 'tiny_unsigned', sql: 'tinyint unsigned', values: ['1', '255'] },
@@ -95,7 +95,7 @@ export const MYSQL_COLUMNS: readonly ColumnKind[] = [
   { name: 'hidden_computed', sql: 'int GENERATED ALWAYS AS (small + 3) VIRTUAL INVISIBLE' },
 ]
 
-/** The table has system versioning, too. */
+/** The columns for MariaDB, whose table also uses system versioning. */
 export const MARIADB_COLUMNS: readonly ColumnKind[] = [
   ...SHARED,
   { name: 'compressed_text', sql: 'text COMPRESSED', values: ["repeat('é', 500)", "'a'"] },

@@ -1,13 +1,16 @@
 import type { ColumnKind } from './column-kind.ts'
 
-/** What the columns need besides the table. */
+/** The database objects that the columns depend on. */
 export const POSTGRES_TYPES = [
   "CREATE TYPE mood AS ENUM ('sad', 'so, so', 'happy')",
   'CREATE DOMAIN positive AS integer CHECK (VALUE > 0)',
   'CREATE TYPE pair AS (a integer, b text)',
 ]
 
-/** Every type of PostgreSQL 15, and ways to make a column. Each has an ordinary value and an extreme one, as far as records have room for it. */
+/**
+ * Every type and column option of PostgreSQL 15, each with an ordinary value and an extreme one that records can still
+ * represent.
+ */
 const POSTGRES_COLUMNS: readonly ColumnKind[] = [
   { name: 'small', sql: 'smallint', values: ['1', '-32768'] },
   { name: 'whole', sql: 'integer', values: ['2', '2147483647'] },
@@ -116,7 +119,7 @@ const POSTGRES_COLUMNS: readonly ColumnKind[] = [
   { name: 'counted', sql: 'serial', values: ['70', 'DEFAULT'], isNumbered: true },
 ]
 
-/** The log has no generated columns before PostgreSQL 18. */
+/** A generated column, which PostgreSQL replicates only from version 18 on. */
 const COMPUTED: ColumnKind = { name: 'computed', sql: 'integer GENERATED ALWAYS AS (small * 2) STORED' }
 
 export const POSTGRES_15_COLUMNS: readonly ColumnKind[] = [...POSTGRES_COLUMNS, { ...COMPUTED, isUnread: true }]

@@ -12,26 +12,26 @@ export interface Server extends AsyncDisposable {
   readonly creation: readonly string[]
   /** The settings of a connector that reads the changes of the table. */
   readonly source: Readonly<Record<string, string>>
-  /** The topic of the table, after the prefix. */
+  /** The table's topic name without the connector's prefix. */
   readonly topic: string
-  /** For a connector that writes into the same database. */
+  /** The URL for a sink connector that writes to the same database. */
   readonly url: string
   ask(sql: string): Promise<readonly Row[]>
   quote(name: string): string
-  /** SQL that checks whether a column has another value in the table `other` than in `every_column`. */
+  /** Returns SQL that tests whether a column differs between `every_column` and the table `other`. */
   differs(column: ColumnKind, other: 'copied' | 'created'): string
 }
 
 export interface ServerKind {
   readonly name: string
-  /** Whether this machine can start it. */
+  /** Whether this machine can start the server. */
   readonly isThere: boolean
   start(): Promise<Server>
 }
 
 type Started = Pick<TestServer, 'settings'> & AsyncDisposable
 
-/** The server ends if nobody can connect to it. */
+/** Connects to a starting server, and stops the server if that fails. */
 async function opened(starting: Promise<Started>, open: (server: Started) => Promise<Server>): Promise<Server> {
   const server = await starting
   try {
@@ -74,7 +74,7 @@ function tableOf(columns: readonly ColumnKind[]): string {
   return `CREATE TABLE every_column (id integer PRIMARY KEY, ${columns.map(({ name, sql }) => `${name} ${sql}`).join(', ')})`
 }
 
-/** Intervals and times with a zone are the same although they are written in another way. */
+/** Returns SQL that compares a column by meaning, because equal intervals and zoned times can have different text. */
 function comparedValue(name: string, { sql }: ColumnKind): string {
   if (sql.startsWith('interval')) return name
   return sql === 'timetz' ? `${name} AT TIME ZONE 'UTC'` : `${name}::text`
@@ -155,7 +155,7 @@ async function mysql(name: 'mysql' | 'mariadb', server: Started): Promise<Server
     quote,
     differs(column, other) {
       const value = quote(nameOf(column))
-      // Between equal types, all bytes of a value count.
+      // The table `copied` has identical column types, so compare its values byte for byte.
       const written = other === 'copied' ? `HEX(${value})` : value
       const own = other === 'created' ? (column.created ?? written) : written
       return `NOT ((SELECT ${own} FROM every_column WHERE id = o.id) <=> (SELECT ${written} FROM ${other} WHERE id = o.id))`

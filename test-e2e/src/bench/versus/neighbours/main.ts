@@ -76,7 +76,10 @@ function progress(text: string): void {
   process.stderr.write(`${new Date(performance.now()).toISOString().slice(11, 19)} ${text}\n`)
 }
 
-/** Beside a new replica the small topic is on both nodes, so that it meets the reads and the writes. */
+/**
+ * Returns the measured producer's topic. While a new replica is being copied, it uses a topic on both nodes, so that it
+ * competes with both the reads and the writes.
+ */
 function smallTopic({ needs }: Neighbour): string {
   return needs === 'second node' ? 'small-replicated' : 'small'
 }
@@ -154,7 +157,7 @@ async function* measureSystem(
   for (const neighbour of neighbours) {
     const result: Result = { disk, megabytes, system: title, neighbour: neighbour.name, rounds: [] }
     await measureCell(site, neighbour, result)
-    // After a signal, the program exits as soon as the site has been removed.
+    // After a signal, just wait: the program exits as soon as the cleanup is done.
     if (cleanup.disposed) await new Promise(() => {})
     yield result
   }
@@ -180,7 +183,7 @@ function read(files: readonly string[]): readonly Result[] {
   return [...new Map(all.map((result) => [cellOf(result), result])).values()]
 }
 
-/** Returns whether nothing has failed. */
+/** Returns true if every measurement succeeded. */
 async function main(): Promise<boolean> {
   const results = values.from === undefined ? await measure() : read(values.from.split(','))
   say(tables(results))

@@ -11,7 +11,7 @@ export interface DiskModel {
   readonly latencyMs: number
 }
 
-/** The first has the baseline rates of a gp3 volume on AWS. */
+/** The simulated disks. The first has the baseline performance of an AWS gp3 volume. */
 export const DISKS: readonly DiskModel[] = [
   { name: 'cloud', iops: 3000, mebibytesPerSecond: 125, latencyMs: 1 },
   { name: 'fast', iops: 12_000, mebibytesPerSecond: 500, latencyMs: 1 },
@@ -22,10 +22,10 @@ export interface ModelDisk extends AsyncDisposable {
   readonly directory: string
 }
 
-/** Mounts an empty file system on a model of a disk. It is removed on disposal, or when this process ends. */
+/** Mounts an empty file system on a simulated disk. It is removed on disposal or when this process exits. */
 export async function mountModelDisk(model: DiskModel, mebibytes: number): Promise<ModelDisk> {
   const args = [Math.ceil(mebibytes), model.iops, model.mebibytesPerSecond, model.latencyMs * 1000].map(String)
-  // Ctrl-C must not reach the model while a file system is mounted on it.
+  // Detach the script, so that Ctrl-C cannot kill the simulated disk while it is mounted.
   const script = spawn('bash', [join(import.meta.dirname, 'model-disk.sh'), ...args], { detached: true })
   const [errors, exited] = [text(script.stderr), once(script, 'exit')]
   const remove = async (): Promise<void> => {

@@ -1,4 +1,4 @@
-// The workloads that run beside the small producer.
+// The noisy-neighbor workloads that run alongside the measured producer.
 import { once } from 'node:events'
 import { readdirSync } from 'node:fs'
 import type { IncomingMessage } from 'node:http'
@@ -12,19 +12,19 @@ import { type Feature, RECORD_BYTES, type Site, TIMEOUT_MS } from './site.ts'
 
 const TLS_CLIENTS = 1000
 const POLL_MS = 100
-/** Kafka's brokers apply a change of a topic's settings after the controller has responded. */
+/** The wait after a topic config change, which Kafka's brokers apply only after the controller has responded. */
 const CONFIG_DELAY_MS = 500
-/** ApiVersions in version 0, with its length and without a client ID. */
+/** An ApiVersions v0 request, with its length prefix and no client ID. */
 const API_VERSIONS = Buffer.from('0000000a0012000000000001ffff', 'hex')
 
-/** One run of a neighbour. */
+/** One run of a noisy-neighbor workload. */
 export interface Round {
   readonly site: Site
   /** An empty topic with one partition on node 1. */
   readonly topic: string
-  /** A multiple of 1,000. */
+  /** The number of records, which is a multiple of 1,000. */
   readonly records: number
-  /** It is disposed of after the measurement. */
+  /** Resources to dispose of after the measurement. */
   readonly cleanup: DisposableStack
 }
 
@@ -33,7 +33,10 @@ export interface Neighbour {
   readonly title: string
   readonly unit: string
   readonly needs?: Feature
-  /** Does what is not measured, and returns the work that is. That resolves with its amount, for `unit`. */
+  /**
+   * Does the unmeasured setup, and returns the function to measure. That function resolves with the amount of work
+   * done, for reporting in `unit`.
+   */
   prepare(round: Round): Promise<() => Promise<number>>
 }
 
@@ -79,7 +82,7 @@ async function load({ site, topic, records }: Round): Prepared {
 async function replay(round: Round): Prepared {
   const { site, topic, records } = round
   await fillUncached(round)
-  // With its default queue, librdkafka stops fetching for a second whenever that is full.
+  // Enlarge librdkafka's queue, because it stops fetching for a second whenever the queue is full.
   const queue = ['-X', 'queued.min.messages=10000000', '-X', 'queued.max.messages.kbytes=1000000']
   return async () => megabytes((await site.kcat(topic, '-C', '-c', `${records}`, '-f', '.', ...queue)).length)
 }
@@ -88,7 +91,7 @@ async function compaction({ site, topic, records: all }: Round): Prepared {
   const { admin } = site.client
   const records = all / 2
   await site.load(topic, records)
-  // The active segment is never compacted, so one more record has to begin another.
+  // The active segment is never compacted, so force a roll with one more record.
   await admin.alterTopicConfigs(topic, { 'segment.ms': '1' })
   await sleep(CONFIG_DELAY_MS)
   await site.load(topic, 1)
@@ -125,7 +128,7 @@ async function handshakes({ site, cleanup }: Round): Prepared {
       'connect',
     )
     sockets.push(socket)
-    // Kafka's backlog has 50 connections.
+    // Pause regularly, because Kafka's listen backlog holds only 50 connections.
     if (sockets.length % 20 === 0) await sleep(20)
   }
   const greet = (socket: Socket): Promise<unknown> =>
@@ -137,7 +140,7 @@ async function handshakes({ site, cleanup }: Round): Prepared {
         .on('error', reject)
         .on('close', () => reject(new Error('a TLS client got no response')))
     })
-  // The clients need as much CPU time as the node. On machines of their own they would not displace it.
+  // Lower the clients' priority. They use as much CPU as the node, but in production would run on other machines.
   cleanup.adopt(getPriority(), setProcessPriority)
   setProcessPriority(constants.priority.PRIORITY_LOW)
   return async () => (await Promise.all(sockets.map(greet))).length
@@ -169,7 +172,7 @@ async function search(round: Round): Prepared {
       const state = (await open(`?filter=${encodeURIComponent('value.id < 0')}`))?.search
       if (state?.problem !== null || (state.isDone && state.readRecords !== records))
         throw new Error(`the search has failed: ${JSON.stringify(state)}`)
-      // A browser refreshes the page twice a second.
+      // Poll twice a second, as a browser does.
       return state.isDone || sleep(500 - POLL_MS, false)
     })
     return megabytes(records)

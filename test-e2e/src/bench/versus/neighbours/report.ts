@@ -3,7 +3,7 @@ import { figure } from '../report.ts'
 import type { DiskModel } from './model-disk.ts'
 import { NEIGHBOURS, type Neighbour } from './neighbours.ts'
 
-/** One round: the latencies of the small producer, and the rate of its neighbour. */
+/** The result of one round: the measured producer's latencies and the competing workload's throughput. */
 export interface Measurement {
   readonly sends: number
   readonly medianMs: number

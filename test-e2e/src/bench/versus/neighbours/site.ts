@@ -12,9 +12,9 @@ import { type DiskModel, mountModelDisk } from './model-disk.ts'
 import type { ProducerCommand } from './small-producer.ts'
 
 export const RECORD_BYTES = 1000
-/** No step of a neighbour may take longer. */
+/** The time limit for each step of a competing workload. */
 export const TIMEOUT_MS = 300_000
-/** Beside a topic, a disk needs space for its compacted copy, the journal and the reserve that a node keeps free. */
+/** The disk space needed: the topic, its compacted copy, the journal and the reserve that a node keeps free. */
 const DISK = { perTopicByte: 1.3, extraMebibytes: 1000 }
 const LINES = [
   ...FEW_INTERNAL_PARTITIONS,
@@ -26,7 +26,7 @@ const LINES = [
 
 const run = promisify(execFile)
 
-/** What only some neighbours need. Kafka has neither a console nor restore points. */
+/** Optional parts that only some workloads need. Kafka has neither a console nor restore points. */
 export type Feature = 'second node' | 'console' | 'bucket'
 
 export interface SiteOptions {
@@ -37,7 +37,7 @@ export interface SiteOptions {
   readonly records: number
 }
 
-/** One system on model disks, with the small producer. Node 1 leads all topics. */
+/** One system running on simulated disks, with the measured producer. Node 1 leads all topics. */
 export class Site {
   readonly ca = createCa({ name: 'Benchmark' })
   readonly client: Client
@@ -59,7 +59,7 @@ export class Site {
     this.producer.once('exit', () => this.producerEnded.abort(new Error('the small producer has failed')))
   }
 
-  /** Starts the system. Disposing of `cleanup` removes it, also if it has started only in part. */
+  /** Starts the system. Disposing of `cleanup` removes it, even after a partial start. */
   static async start(options: SiteOptions, cleanup: AsyncDisposableStack): Promise<Site> {
     const { program, lines, disk, features, records } = options
     const disks = cleanup.use(new AsyncDisposableStack())
@@ -71,7 +71,7 @@ export class Site {
     for (const { data, configFile } of cluster.nodes) {
       const mebibytes = (records * RECORD_BYTES * DISK.perTopicByte) / 2 ** 20 + DISK.extraMebibytes
       const directory = join(disks.use(await mountModelDisk(disk, mebibytes)).directory, 'data')
-      // Kafka's directory has been formatted.
+      // Kafka's log directory is already formatted, so copy it to the simulated disk.
       if (existsSync(data)) cpSync(data, directory, { recursive: true })
       appendFileSync(configFile, `log.dirs=${directory}\n${features.has('bucket') ? site.bucketLines() : ''}`)
       site.directories.push(directory)
@@ -102,7 +102,7 @@ export class Site {
     await this.kcat(topic, '-P', '-K', ':', '-X', 'enable.idempotence=true', '-c', `${records}`, '-l', this.input)
   }
 
-  /** Writes all dirty pages, so that one neighbour leaves no work to the next. */
+  /** Flushes all dirty pages, so that one workload's writeback does not affect the next. */
   async sync(): Promise<void> {
     await run('sync', ['--file-system', this.input, ...this.directories])
   }
@@ -143,7 +143,7 @@ export class Site {
   }
 }
 
-/** Writes lines of a key and a JSON value for kcat. Every tenth record has the key of the one before it. */
+/** Writes kcat input lines with a key and a JSON value. Every tenth record repeats the previous key. */
 function writeRecords(file: string, count: number): void {
   const line = (at: number): string =>
     `${`${at % 10 === 9 ? at - 1 : at}:{"id":${at},"text":"`.padEnd(RECORD_BYTES - 1, 'x')}"}\n`

@@ -2,13 +2,15 @@
 // The producer whose latency is measured. It has a process of its own, so that no neighbour's client delays it.
 import { createClient } from '@millrace/client'
 
-/** Each command gets a list of latencies as its response. Only that of `stop` is not empty. */
+/** A command for the producer. Each response is a list of latencies, which is empty except after `stop`. */
 export type ProducerCommand = { readonly name: 'warm-up' | 'start' | 'stop'; readonly topic: string }
 
 const INTERVAL_MS = 10
 const WARM_UP_MS = 3000
 const VALUE = 'v'.repeat(100)
-/** This gives two journal files their full size, as the small records alone would after three minutes. */
+/**
+ * Warm-up data that grows two journal files to full size, which the small records alone would take three minutes to do.
+ */
 const FILL = { bytes: 64 * 2 ** 20, value: 'v'.repeat(90_000) }
 
 const producer = createClient({ bootstrap: process.argv.slice(2) }).producer({ lingerMs: 0 })

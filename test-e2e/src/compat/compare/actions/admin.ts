@@ -36,7 +36,7 @@ const listGroups = action(
       typesFilter: type === '' || version < 5 ? [] : [type],
     }
     const answers = await everywhere(fixture, (port) => fixture.ask(ListGroupsApi, version, request, { to: { port } }))
-    // Other sequences have groups at the same time.
+    // Ignore the groups of other sequences that run concurrently.
     return answers.flatMap(({ groups }) => groups.filter(({ groupId }) => groupId === fixture.group))
   },
 )

@@ -7,7 +7,7 @@ import { subscription } from './subscription.ts'
 const SLOT = [0, 1, 2, 3] as const
 const MINUTE_MS = 60_000
 
-/** Which id a member sends. */
+/** Which member ID to send: the current one, the previous one or none. */
 export const IDENTITY = ['present', 'present', 'present', 'present', 'present', 'present', 'before', 'none'] as const
 export const GENERATION = ['present', 'present', 'present', 'present', 'present', 'present', 'before', 'none'] as const
 
@@ -134,7 +134,7 @@ function learn(fixture: Fixture, member: ClassicMember, answer: Joined): void {
   if (answer.members.length > 0) fixture.joined = answer.members.map((one) => one.memberId)
 }
 
-/** Any bytes do: the coordinator does not read them. */
+/** Returns a dummy assignment. The coordinator does not parse it. */
 function assignmentFor(fixture: Fixture, id: string): Uint8Array {
   return Buffer.from(`for:${fixture.members.find((one) => one.id === id)?.slot ?? 'another'}`)
 }

@@ -26,7 +26,7 @@ const report = action(
   (fixture, chosen) => {
     const { epoch, owned } = fixture.consumers[chosen.slot] as ConsumerMember
     const memberEpoch = epoch + { present: 0, before: -1, next: 1 }[chosen.epoch]
-    // -1 and -2 are other requests.
+    // Avoid the epochs -1 and -2, which mean leaving the group.
     return beat(fixture, chosen.slot, { memberEpoch: Math.max(memberEpoch, 0), topicPartitions: owned })
   },
 )
@@ -64,7 +64,7 @@ async function beat(fixture: Fixture, slot: number, fields: Partial<ConsumerGrou
   return { ...answer, assignment: answer.assignment && sizeOf(answer.assignment.topicPartitions) }
 }
 
-/** The number of partitions. Which ones they are is up to the assignor. */
+/** Counts the assigned partitions. Only the count is compared, because assignors may choose different partitions. */
 export function sizeOf(topics: readonly { readonly partitions: readonly number[] }[]): number {
   return topics.reduce((sum, { partitions }) => sum + partitions.length, 0)
 }

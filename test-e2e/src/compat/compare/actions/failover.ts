@@ -7,7 +7,7 @@ import { PROPERTIES } from '../settings.ts'
 
 const TIMEOUT_MS = 30_000
 
-/** Other brokers become the coordinators of the group and of the transactional id. Nothing is lost, except for what a coordinator has only in memory. */
+/** Moves the group and transaction coordinators to other brokers. Only their in-memory state is lost. */
 const moveCoordinators = action({}, async (fixture) => {
   await moveLeader(fixture, '__consumer_offsets', partitionOf(fixture.group, 'offsets.topic.num.partitions'))
   await moveLeader(

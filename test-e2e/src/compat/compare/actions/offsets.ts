@@ -5,7 +5,7 @@ import type { ClassicMember, ConsumerMember, Fixture, TopicName } from '../scene
 
 const UNKNOWN_ID = 'AAAAAAAAAAAAAAAAAAAAAQ'
 
-/** Whose id and epoch a commit has. */
+/** Whose member ID and epoch a commit uses. */
 export const COMMITTER = [
   'nobody',
   'nobody',
@@ -122,5 +122,5 @@ export const OFFSETS: Readonly<Record<string, Action>> = {
   replaceTopic,
 }
 
-/** The fields of requests that name topics only by name. */
+/** The placeholder topic ID for requests that use topic names. */
 export const NO_TOPIC_ID = { topicId: ZERO_UUID }

@@ -2,7 +2,7 @@
 export function subscription(topics: readonly string[]): Uint8Array {
   const parts = [int16(1), int32(topics.length)]
   for (const topic of topics) parts.push(int16(topic.length), Buffer.from(topic))
-  // No user data, and no partitions of its own.
+  // No user data and no owned partitions.
   parts.push(int32(-1), int32(0))
   return Buffer.concat(parts)
 }

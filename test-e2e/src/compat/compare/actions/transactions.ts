@@ -16,10 +16,10 @@ import type { Producer, Fixture, TopicName } from '../scene.ts'
 import { COMMITTER, committerOf } from './offsets.ts'
 
 const LONG_MS = 600_000
-/** Short enough to wait for, and longer than a request takes. */
+/** A transaction timeout that is short enough to wait for, but longer than a request takes. */
 const SHORT_MS = 400
 
-/** Which of the identities that the transactional id has had. */
+/** Which producer ID and epoch to send: the current, the previous or the first. */
 const IDENTITY = ['present', 'present', 'present', 'present', 'present', 'present', 'before', 'first'] as const
 const NOBODY: Producer = { producerId: -1, producerEpoch: -1, sequences: new Map() }
 
@@ -47,10 +47,10 @@ async function initProducer(fixture: Fixture, producer: Producer, transactionTim
   return answer
 }
 
-/** A new instance of the application, or one that asks for another epoch. */
+/** Sends InitProducerId, either as a new instance or to bump an existing producer's epoch. */
 const init = action({ id: ['none', 'none', ...IDENTITY] }, async (fixture, { id }) => {
   const isLate = id !== 'none' && producerOf(fixture, id) !== producerOf(fixture, 'present')
-  // Both reject it, but Kafka aborts the open transaction first.
+  // Skip a stale InitProducerId during a transaction. Both systems reject it, but Kafka aborts the transaction first.
   if (isLate && (await stateOf(fixture)) === 'Ongoing') return 'not sent during a transaction'
   return initProducer(fixture, id === 'none' ? NOBODY : producerOf(fixture, id))
 })
@@ -73,7 +73,7 @@ const addPartitions = action(
   },
 )
 
-/** Writes one record. Clients since version 12 leave it to the leader to add the partition to the transaction. */
+/** Writes one record. From Produce v12 on, the leader adds the partition to the transaction. */
 const produce = action(
   {
     id: IDENTITY,
@@ -101,7 +101,7 @@ const produce = action(
   },
 )
 
-/** Since version 5 each transaction has its own epoch. */
+/** Sends EndTxn. From v5 on, each transaction has its own epoch. */
 const end = action({ id: IDENTITY, version: [5, 5, 4, 1], commit: [true, false] }, async (fixture, chosen) => {
   const { transactionalId } = fixture
   const request = { transactionalId, ...identityOf(producerOf(fixture, chosen.id)), committed: chosen.commit }
@@ -141,7 +141,7 @@ const commitOffsets = action(
   },
 )
 
-/** A transaction that nobody ends in time. */
+/** Starts a transaction and lets it time out. */
 const timeOut = action({ id: ['none', 'present'] }, async (fixture, { id }) => {
   const begun = await initProducer(fixture, id === 'none' ? NOBODY : producerOf(fixture, id), SHORT_MS)
   const { transactionalId } = fixture
@@ -160,7 +160,7 @@ const timeOut = action({ id: ['none', 'present'] }, async (fixture, { id }) => {
   return { begun, added }
 })
 
-/** Where readers of all records and of committed records end. */
+/** Reads the end offsets for both isolation levels. */
 const readEnds = action({}, async (fixture) => {
   const ends: Record<string, number> = {}
   for (const isolationLevel of [0, 1])
@@ -187,7 +187,10 @@ export const TRANSACTIONS: Readonly<Record<string, Action>> = {
   readEnds,
 }
 
-/** A transaction that is aborted soon is over before the next request, so that the response does not depend on the time. */
+/**
+ * Wraps an action to wait until a short-lived transaction has timed out, so that the next response does not depend on
+ * timing.
+ */
 function untilTimeout({ choices, waits, play }: Action): Action {
   const playToEnd: Action['play'] = async (fixture, chosen) => {
     const answer = await play(fixture, chosen)

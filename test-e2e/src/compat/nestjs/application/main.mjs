@@ -74,7 +74,8 @@ class OrdersController {
   }
 }
 
-// The default filter of NestJS 11.2.12 turns a KafkaRetriableException into an error reply, also with kafkajs itself.
+// Rethrow errors. NestJS 11.2.12's default filter turns a KafkaRetriableException into an error reply, even with the
+// real kafkajs.
 UseFilters({ catch: (error) => throwError(() => error) })(OrdersController.prototype, 'pay', {
   value: OrdersController.prototype.pay,
 })

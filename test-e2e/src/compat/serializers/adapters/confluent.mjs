@@ -1,4 +1,5 @@
-// Confluent's serializers for JavaScript. They find schemas that were registered; only those for Protobuf can register their own.
+// The adapter for Confluent's JavaScript serializers. Only the Protobuf serializer registers schemas; the others look
+// up existing ones.
 import { readFileSync } from 'node:fs'
 import { createInterface } from 'node:readline'
 import { createFileRegistry, fromBinary, fromJson, toJson } from '@bufbuild/protobuf'

@@ -1,4 +1,4 @@
-// Millrace's own client for registries.
+// The adapter for Millrace's schema registry client.
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
@@ -16,7 +16,7 @@ function formatOf({ format, schema }: Request): Format<unknown> {
   return registry.protobuf({ schema: file('order.proto'), message: 'shop.Order', references })
 }
 
-/** Protobuf's JSON has large integers and times as text. */
+/** Converts the large integers and timestamps that Protobuf's JSON represents as strings. */
 function withTypes(value: Request['value']): unknown {
   const numbers = (_: string, part: unknown): unknown =>
     typeof part === 'string' && /^\d+$/.test(part) ? Number(part) : part

@@ -45,7 +45,10 @@ if (!hasKafka)
 const OPTIONS = ['-Xmx256m', ...SHORT_JVM]
 const JARS = `${libs}/*`
 const LIMIT_MS = 60_000
-/** The idle timeout of the server. Some tools leak admin clients, which keep reconnecting to stopped clusters. */
+/**
+ * The idle timeout of the JVM that runs the tools. Some tools leak admin clients, which would keep reconnecting to
+ * stopped clusters.
+ */
 const IDLE_MS = 15_000
 
 let compiled: Promise<string | null> | undefined
@@ -103,7 +106,7 @@ class ToolServer {
     stderr.on('data', (chunk: Buffer) => (this.err += chunk.toString()))
     stdin.on('error', () => {})
     this.child.on('close', (status) => this.ended(status))
-    // The time limit of a run keeps this process alive; an idle server does not.
+    // An idle server must not keep this process alive. While a tool runs, its timeout timer does.
     for (const each of [this.child, stdin, stdout, stderr] as readonly { unref?: () => void }[]) each.unref?.()
   }
 

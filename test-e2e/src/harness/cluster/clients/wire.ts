@@ -53,7 +53,7 @@ const DEFAULT_TIMEOUT_MS = 30_000
 export class Wire {
   private readonly socket: Socket
   private readonly waiting = new Map<number, Waiting>()
-  /** The chunks of an incomplete response. They are joined only when `missing` more bytes have come. */
+  /** The chunks of an incomplete response. They are concatenated only after `missing` more bytes have arrived. */
   private chunks: Buffer[] = []
   private missing = 0
   private next = 1
@@ -90,7 +90,7 @@ export class Wire {
     return this.socket.writableLength
   }
 
-  /** Ignores received bytes. Needed for a port with another protocol. */
+  /** Discards received bytes, for ports that do not speak the Kafka protocol. */
   discardAnswers(): void {
     this.socket.removeAllListeners('data')
     this.socket.resume()
@@ -101,7 +101,7 @@ export class Wire {
     return new Promise((resolve, reject) => this.waiting.set(correlationId, { resolve, reject }))
   }
 
-  /** Sends any bytes. */
+  /** Sends raw bytes. */
   write(bytes: Uint8Array): void {
     this.socket.write(bytes)
   }

@@ -16,14 +16,14 @@ export interface NumberedWriter {
   readonly failures: number
   /** The values that the cluster acknowledged, in the order of acknowledgement. */
   readonly acknowledged: readonly string[]
-  /** The times of these acknowledgements, in milliseconds of the monotonic clock. */
+  /** The time of each acknowledgement, in milliseconds on the monotonic clock. */
   readonly times: readonly number[]
   /** Writes without pauses until this many records are acknowledged. */
   hurry?(goal: number): void
   stop(): Promise<void>
 }
 
-/** The shortest pause of a leisurely writer between two records. */
+/** The minimum pause between records after `leisurely` is called. */
 const LEISURE_MS = 50
 
 /** Writes with kafkajs. Retries each record until it is acknowledged, then writes the next. */
@@ -70,7 +70,10 @@ export class KafkaJsWriter implements NumberedWriter {
     return this
   }
 
-  /** Pauses between records, except while `progress` waits for them. Without pauses the writer and the nodes keep a core busy. */
+  /**
+   * Makes the writer pause between records unless `progress` is waiting. At full speed, the writer and the nodes use a
+   * whole core.
+   */
   leisurely(): this {
     this.goal = 0
     return this
@@ -135,7 +138,7 @@ const QUICK: Readonly<Record<string, string>> = {
 
 let isKcatInstalled: boolean | undefined
 
-/** Whether kcat is installed. The first call says how to get it if it is not. */
+/** Whether kcat is installed. If it is not, the first call prints how to install it. */
 export function hasKcat(): boolean {
   if (isKcatInstalled === undefined) {
     isKcatInstalled = spawnSync('kcat', ['-V']).error === undefined
@@ -166,7 +169,8 @@ export class KcatWriter implements NumberedWriter {
   /** Pass empty settings to use librdkafka's defaults. */
   constructor(bootstrap: readonly string[], topic: string, settings = QUICK) {
     const options = Object.entries(settings).flatMap(([key, value]) => ['-X', `${key}=${value}`])
-    // librdkafka counts a broker as down until it connects to it again. When all have been down, kcat exits without -E, even if some run again.
+    // Without -E, kcat exits once librdkafka considers all brokers down, which includes restarted brokers that it has
+    // not reconnected to.
     const args = ['-P', '-E', '-b', bootstrap.join(','), '-t', topic, '-p', '0', '-vvv', ...options]
     this.child = spawn('kcat', args, { stdio: ['pipe', 'ignore', 'pipe'] })
     this.child.stdin?.on('error', () => {})
@@ -233,7 +237,7 @@ export interface Comparison {
   /** Acknowledged records that could not be read. */
   readonly lost: readonly string[]
   readonly repeated: number
-  /** Counts only the first occurrence of each value. */
+  /** The number of values out of order, considering only the first occurrence of each. */
   readonly outOfOrder: number
 }
 

@@ -10,7 +10,6 @@ const DECODERS = {
   __share_group_state: '--share-group-state-decoder',
 }
 
-/** The directory of a partition, and its topic. */
 interface PartitionDirectory {
   readonly topic: string
   readonly path: string
@@ -19,7 +18,7 @@ interface PartitionDirectory {
 export interface DumpResult {
   /** The problems that the tool reports; empty if it accepts every file. */
   readonly complaints: readonly string[]
-  /** The number of files it has read, by type. */
+  /** The number of files that the tool read, by type. */
   readonly files: Readonly<Record<FileKind, number>>
 }
 
@@ -27,11 +26,12 @@ type FileKind = 'log' | 'index' | 'timeindex' | 'snapshot'
 const KINDS: readonly FileKind[] = ['log', 'index', 'timeindex', 'snapshot']
 
 /**
- * Reads every segment, index and producer snapshot in these log directories, which no process may use meanwhile. Only topics in `compacted` may have
- * missing offsets. Takes all directories at once, because the tool needs more time to start than to read them.
+ * Checks every segment, index and producer snapshot in these log directories, which must not be in use. Only the
+ * `compacted` topics may have offset gaps. Pass all directories at once, because the tool is slow to start.
  */
 export async function dumpDirectories(paths: readonly string[], compacted: ReadonlySet<string>): Promise<DumpResult> {
-  // A kill between the renames of a swap leaves files of a segment without the others. The mark is there, and the next start finishes the swap.
+  // Skip partitions that were killed during a segment swap. Their files are incomplete until the next start finishes
+  // the swap.
   const directories = paths.flatMap(partitionDirectories).filter(({ path }) => !readdirSync(path).some(isSwapMark))
   const files = Object.fromEntries(KINDS.map((kind) => [kind, filesOf(directories, kind)])) as Record<
     FileKind,
@@ -42,7 +42,7 @@ export async function dumpDirectories(paths: readonly string[], compacted: Reado
   const others = files.log.filter((path) => !internal.includes(path))
   const indexes = [...files.index, ...files.timeindex]
   const unread = unpaired(files)
-  // The tool stops at the first missing file.
+  // Return early, because the tool would stop at the first missing file.
   if (unread.length > 0) return { complaints: unread, files: countsOf(files) }
   const complaints = [
     ...logComplaints(
@@ -70,7 +70,9 @@ function partitionDirectories(data: string): PartitionDirectory[] {
     .map(({ name }) => ({ topic: name.replace(/-\d+$/, ''), path: join(data, name) }))
 }
 
-/** A kill while a segment is deleted may leave its indexes: its log is then renamed already, and the next start removes them. */
+/**
+ * Lists the files of one kind. Skips indexes orphaned by a kill during segment deletion, which the next start removes.
+ */
 function filesOf(directories: readonly PartitionDirectory[], kind: FileKind): string[] {
   const pattern = new RegExp(`^\\d{20}\\.${kind}$`)
   return directories.flatMap(({ path }) => {
@@ -86,7 +88,7 @@ function filesOf(directories: readonly PartitionDirectory[], kind: FileKind): st
   })
 }
 
-/** Kafka expects three files for each segment. */
+/** Finds segments that lack one of the three files that Kafka expects. */
 function unpaired({ log, index, timeindex }: Readonly<Record<FileKind, readonly string[]>>): string[] {
   const bases = (paths: readonly string[]): string[] => paths.map((path) => path.replace(/\.[a-z]+$/, ''))
   const [logs, indexes, times] = [log, index, timeindex].map(bases) as [string[], string[], string[]]

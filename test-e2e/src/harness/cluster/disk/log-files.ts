@@ -3,7 +3,7 @@ import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { baseOffset, lastOffset, splitBatches } from '@millrace/records'
 
-/** The files of a partition with this ending, ordered by base offset. */
+/** Returns a partition's files with this extension, ordered by base offset. */
 export function segmentFiles(data: string, topic: string, partition: number, ending: string): string[] {
   const directory = join(data, `${topic}-${partition}`)
   if (!existsSync(directory)) return []

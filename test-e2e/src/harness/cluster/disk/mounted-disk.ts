@@ -53,7 +53,7 @@ export class MountedDisk {
   }
 }
 
-/** Returns the reason why such a disk is impossible on this machine, or null if it is possible. */
+/** Returns why this machine cannot mount such a disk, or null if it can. */
 export function whyNoDisk(): string | null {
   if (process.platform !== 'linux' || process.getuid?.() !== 0) return 'needs root on Linux'
   try {

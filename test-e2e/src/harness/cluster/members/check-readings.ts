@@ -1,4 +1,4 @@
-// Compares the read with the written records.
+// Compares the records that were read with those that were written.
 import type { Reading } from './readings.ts'
 
 export interface Written {

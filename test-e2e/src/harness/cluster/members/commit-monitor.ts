@@ -4,7 +4,10 @@ import type { Client } from '@millrace/client'
 import type { Reading } from './readings.ts'
 
 const INTERVAL_MS = 500
-/** A member may read records that another one has committed meanwhile, but only until its own session has expired. */
+/**
+ * How long a member may still read records that another member has committed. This is possible only until its session
+ * expires.
+ */
 const STALE_MS = 30_000
 
 /** A committed offset, and when it was seen first. */

@@ -19,7 +19,6 @@ export interface ScenarioOptions {
   readonly retries?: MemberOptions['retries']
 }
 
-/** The result of a run. */
 export interface Outcome extends ReadingsCheck {
   /** How often members had to open a new stream. */
   readonly reopened: number
@@ -29,7 +28,7 @@ export interface Outcome extends ReadingsCheck {
 }
 
 const SETTLE_MS = 120_000
-/** Longer than a session. */
+/** The time allowed for the final commits, which exceeds the session timeout. */
 const COMMIT_MS = 20_000
 
 /** Runs the writer and the group. Call `stop` at the end. */
@@ -62,7 +61,7 @@ export class GroupScenario {
     const { partitions, rate, members } = this.options
     const configs = { 'message.timestamp.type': 'LogAppendTime', 'min.insync.replicas': '2' }
     await this.client.admin.createTopic({ name: this.topic, partitions, replicationFactor: 3, configs })
-    // Thousands of logs take a while to create, and the group's topic would wait behind them.
+    // Wait for the last partitions. Creating thousands of logs takes a while, and would delay the offsets topic.
     for (let partition = Math.max(0, partitions - 3); partition < partitions; partition++)
       await this.client.admin.offsets(this.topic, partition, { timeoutMs: SETTLE_MS })
     const record = (number: number) => ({ topic: this.topic, partition: number % partitions, value: String(number) })
@@ -146,7 +145,6 @@ export class GroupScenario {
     return { ...check, reopened, good: trouble.length === 0, trouble }
   }
 
-  /** Returns the coordinator of the group. */
   async coordinator(): Promise<number> {
     const [group] = await this.client.admin.groups.describe([this.group])
     return group?.coordinator.id ?? -1
@@ -198,7 +196,6 @@ export class GroupScenario {
   }
 }
 
-/** Formats the result of a run. */
 export function outcomeLines(outcome: Outcome): string[] {
   return [
     `written      ${outcome.written}`,

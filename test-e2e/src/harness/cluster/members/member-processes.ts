@@ -8,21 +8,21 @@ import type { MemberClient, MemberOptions, MemberReport } from './member.ts'
 import { ReadingsFile } from './readings.ts'
 
 const PROGRAM = fileURLToPath(new URL('program.ts', import.meta.url))
-/** A client that needs longer to leave is killed. */
+/** The time that a client has to leave the group before it is killed. */
 const LEAVE_MS = 20_000
 
-/** A member of the group. Its readings remain when its process ends. */
+/** A group member. The log of the records that it read outlives its process. */
 export class Member extends KillableProcess {
   readonly client: MemberClient
   readonly clientId: string
   readonly readings: ReadingsFile
-  /** Wall clock time. */
+  /** The wall-clock time at which the member started. */
   readonly startedMs = Date.now()
   /** The errors after which the client had to open a new stream. */
   readonly reopened: string[] = []
-  /** The fatal error of its client. */
+  /** The client's fatal error, if any. */
   failure: string | null = null
-  /** Whether it led the last generation that it has reported. */
+  /** Whether the member was the group leader in the last generation that it reported. */
   isLeader = false
 
   constructor(options: MemberOptions) {
@@ -62,7 +62,7 @@ export interface MemberProcessesOptions {
   readonly group: string
   readonly topic: string
   readonly retries?: MemberOptions['retries']
-  /** The directory for the readings. */
+  /** The directory in which members log the records that they read. */
   readonly directory: string
 }
 
@@ -80,7 +80,6 @@ export class MemberProcesses {
     return this.members.filter(({ running }) => running)
   }
 
-  /** Starts another member. */
   join(client: MemberClient = this.options.client): Member {
     const clientId = `member-${this.members.length + 1}`
     const { directory, ...options } = this.options
@@ -89,7 +88,7 @@ export class MemberProcesses {
     return member
   }
 
-  /** Loads the new readings of all members. */
+  /** Loads the records that the members have read since the last call. */
   refresh(): void {
     for (const { readings } of this.members) readings.refresh()
   }

@@ -10,9 +10,9 @@ export interface MemberOptions {
   readonly group: string
   readonly topic: string
   readonly clientId: string
-  /** After how many retries a consumer with the API of kafkajs restarts. Default 1,000. */
+  /** The number of retries after which a kafkajs-style consumer restarts. Defaults to 1,000. */
   readonly retries?: number | undefined
-  /** The file for the readings. */
+  /** The file in which the member logs the records that it reads. */
   readonly file: string
 }
 
@@ -26,7 +26,6 @@ export type MemberReport =
   /** The client had a fatal or unexpected error. */
   | { readonly kind: 'failed'; readonly error: string }
 
-/** Callbacks of a client. */
 export interface MemberCallbacks {
   /** Reports a record as read. Must be called before its offset is committed. */
   read(reading: Reading): void
@@ -41,7 +40,7 @@ export type Join = (options: MemberOptions, ends: MemberCallbacks) => Promise<Le
 
 /** Timeouts of the classic protocol. The session timeout is the minimum that Kafka allows by default. */
 export const CLASSIC_TIMES = { sessionTimeout: 6_000, rebalanceTimeout: 10_000, heartbeatInterval: 300 }
-/** Short, because an empty fetch delays the shutdown of a client and its next join. */
+/** A short fetch wait, because a pending empty fetch delays a client's shutdown and its next join. */
 export const FETCH_WAIT_MS = 100
 /** The interval of periodic commits. */
 export const COMMIT_MS = 500

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { type Client, createClient, type Producer, type ProducerRecord } from '@millrace/client'
 
 const TURN_MS = 20
-/** The maximum number of delayed turns whose records are still written. */
+/** The maximum number of missed intervals that the writer makes up for. */
 const LATE_TURNS = 5
 
 export interface Pace {
@@ -11,7 +11,7 @@ export interface Pace {
   readonly rate: number
   /** Stop after this many records. Default: only `stop` ends the writer. */
   readonly count?: number
-  /** Returns the record with a number. The numbers begin at 0. */
+  /** Returns the record with the given number, counting from 0. */
   readonly record: (number: number) => ProducerRecord
 }
 

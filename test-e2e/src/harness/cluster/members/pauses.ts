@@ -1,7 +1,7 @@
 // Finds the times in which a member read nothing although there were records to read.
 import type { Reading } from './readings.ts'
 
-/** Wall clock times in milliseconds. */
+/** A period in which a member read nothing, in wall-clock milliseconds. */
 export interface Pause {
   readonly fromMs: number
   readonly toMs: number
@@ -12,14 +12,14 @@ export interface Span {
   readonly endedMs: number
 }
 
-/** Shorter pauses are normal between fetches. */
+/** The shortest gap that counts as a pause. Shorter gaps are normal between fetches. */
 const MIN_MS = 20
-/** Records that are read within this time after a pause count as waiting during the pause. */
+/** Records read within this time after a pause are assumed to have been held up by it. */
 const BURST_MS = 50
 
 /**
- * Returns the times in which a member read nothing although there were records to read. A pause begins with the previous record, or with
- * the first append of the records read after it, if that is later.
+ * Returns the periods in which a member read nothing although records were available. A pause starts at the previous
+ * read or when the first waiting record was appended, whichever is later.
  */
 export function findPauses(readings: readonly Reading[]): Pause[] {
   const pauses: Pause[] = []

@@ -13,8 +13,9 @@ export const joinByPlatformatic: Join = async (options, ends) => {
 }
 
 /**
- * Commits manually, and only for its own partitions, because automatic commits may include records that are still in the client's buffer. The client
- * closes its stream if a broker disappears from the metadata. The member then opens a new stream, but stays in the group.
+ * A member that commits manually and only for its own partitions, because auto-commit may include records that are
+ * still buffered. The client closes its stream when a broker disappears from the metadata, so the member reopens it
+ * without leaving the group.
  */
 class PlatformaticMember {
   private readonly topic: string
@@ -89,7 +90,7 @@ class PlatformaticMember {
       .filter(({ partition }) => own.has(partition))
       .map(({ partition, offset, leaderEpoch }) => ({ topic, partition, offset: offset + 1n, leaderEpoch }))
     this.next.clear()
-    // After a failed commit the records are read again. The test detects skipped records.
+    // Ignore a failed commit, which only causes rereads. The test looks for skipped records.
     if (offsets.length > 0) await this.consumer.commit({ offsets }).catch(() => {})
   }
 

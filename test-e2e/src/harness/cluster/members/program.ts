@@ -14,7 +14,7 @@ function failed(error: unknown): void {
   send({ kind: 'failed', error: describe(error) })
 }
 
-/** Includes the causes and nested errors, in which clients put the error of the broker. */
+/** Formats an error with its causes and nested errors, where clients put the broker's error. */
 function describe(error: unknown): string {
   if (!(error instanceof Error)) return String(error)
   const { cause, errors = [] } = error as { readonly cause?: unknown; readonly errors?: readonly unknown[] }

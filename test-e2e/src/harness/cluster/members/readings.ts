@@ -4,15 +4,14 @@ import { closeSync, existsSync, openSync, readSync, writeSync } from 'node:fs'
 /** A record that a member has read. Times are wall clock times in milliseconds. */
 export interface Reading {
   readonly atMs: number
-  /** The time of its append. These tests use topics with `message.timestamp.type=LogAppendTime`. */
+  /** The record's append time. These tests use `message.timestamp.type=LogAppendTime`. */
   readonly appendedMs: number
   readonly partition: number
   readonly offset: number
-  /** The value of the record. */
   readonly value: string
 }
 
-/** Used by the process of the member. */
+/** Logs the records that a member reads. Runs in the member's process. */
 export class ReadingsWriter {
   private readonly file: number
 
@@ -28,7 +27,7 @@ export class ReadingsWriter {
 
 const CHUNK_BYTES = 1 << 20
 
-/** Used by the test. Has all readings in order. */
+/** The test's view of the records that a member has read, in order. */
 export class ReadingsFile {
   readonly all: Reading[] = []
   private readonly path: string

@@ -9,7 +9,7 @@ export interface Cause {
   readonly detail: string
 }
 
-/** Wall clock times in milliseconds. */
+/** A rebalance from a node's log. Times are wall-clock milliseconds. */
 export interface LoggedRebalance {
   readonly node: number
   readonly generation: number
