@@ -20,12 +20,12 @@ const SMOKE = 'test-e2e/test/smoke.test.ts'
 const CONNECTORS = 'test-e2e/test/connectors/**/*.test.ts'
 const CONTAINERS = 'test-e2e/test/containers/**/*.test.ts'
 
-/** Timeouts detect a hang and say nothing about speed, because CI machines are busy at times. */
+/** The timeouts are generous and only detect hangs, because CI machines are sometimes busy. */
 const EVERY_SUITE: Settings = {
-  // Node loads the files itself. Vite's loader wraps each use of an import, which costs the simulations a fifth of their time.
+  // Use Node's own loader. Vite's wraps every use of an import, which takes a fifth of the simulations' time.
   experimental: { viteModuleRunner: false, nodeLoader: false },
   pool: 'forks',
-  // The reaper of Testcontainers is an image that not every machine can pull.
+  // Disable Testcontainers' reaper by default, because not every machine can pull its image.
   env: { TESTCONTAINERS_RYUK_DISABLED: process.env['TESTCONTAINERS_RYUK_DISABLED'] ?? 'true' },
   testTimeout: 300_000,
   hookTimeout: 600_000,
@@ -45,7 +45,8 @@ const IN_PACKAGES: Settings = {
   execArgv: [
     ...FEWER_FULL_COLLECTIONS,
     ...LARGE_YOUNG_GENERATION,
-    // kafkajs sets a negative timeout for each connection, and tests provoke the warnings of our client. Listeners still get both.
+    // Silence expected warnings: kafkajs sets a negative timeout per connection, and tests trigger our client's
+    // warnings on purpose. Listeners still receive both.
     '--disable-warning=TimeoutNegativeWarning',
     '--disable-warning=MillraceWarning',
   ],

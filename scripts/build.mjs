@@ -1,5 +1,6 @@
-// Builds the package `millrace` in this directory, for installations from git and for the container image. npm runs it as `prepare` after every install in a
-// checkout, too, where there is nothing to do. The builder is compiled first, because not every Node that runs Millrace runs TypeScript.
+// Builds the `millrace` package in place, for git installs and the container image. npm also runs this as `prepare`
+// after every install in a checkout, where it does nothing. The build scripts are compiled first, because not every
+// supported Node version can run TypeScript.
 import { execFileSync } from 'node:child_process'
 import { dirname, join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'

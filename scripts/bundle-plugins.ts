@@ -2,8 +2,9 @@ import { createRequire } from 'node:module'
 import type { Plugin } from 'rolldown'
 
 /**
- * Packages that are loaded at their first use. Most have native files, which bundlers like esbuild cannot put into a program; the others are large, and only
- * nodes that talk to each other need them. So a program that uses the client, the test cluster or streams can be bundled without further options.
+ * Packages that are loaded on first use, so that programs using the client, test cluster or streams can be bundled
+ * without extra options. Most contain native files, which bundlers such as esbuild cannot inline. The rest are large
+ * and needed only for traffic between nodes.
  */
 const LAZY: ReadonlySet<string> = new Set([
   '@grpc/grpc-js',
@@ -15,13 +16,13 @@ const LAZY: ReadonlySet<string> = new Set([
 ])
 const PREFIX = '\0lazy:'
 
-/** The packages that this code loads at their first use: they are dependencies, but no import names them. */
+/** Returns the packages that `code` loads lazily. They are dependencies although no import names them. */
 export function findLazyPackages(code: string): readonly string[] {
-  // The bundler renames functions of the same name.
+  // The bundler may add a suffix such as `$1` to avoid name collisions.
   return Array.from(code.matchAll(/\blazyPackage(?:\$\d+)?\("([^"]+)"\)/g), ([, name = '']) => name)
 }
 
-/** Replaces the imports of such packages by values that load them. */
+/** Replaces imports of the `LAZY` packages with values that load the package on first use. */
 export function lazyPackages(root: string): Plugin {
   const require = createRequire(`${root}/package.json`)
   return {
@@ -75,7 +76,7 @@ function inPlace(name: string, change: (code: string) => string, filter: string 
 
 const MODULE_URL = '(import.meta.url ?? process.getBuiltinModule("node:url").pathToFileURL(__filename).href)'
 
-/** In a program that was bundled as CommonJS, `import.meta` is empty. */
+/** Replaces `import.meta.url`, because `import.meta` is empty in a program that is bundled as CommonJS. */
 export function moduleUrl(): Plugin {
   return inPlace('module-url', (code) => code.replaceAll('import.meta.url', MODULE_URL), 'import.meta.url')
 }
@@ -83,8 +84,8 @@ export function moduleUrl(): Plugin {
 const NODE_MODULES = /^import \{([^}]+)\} from (['"])node:(module|zlib)\2;?$/gm
 
 /**
- * Lets older versions of Node read the code, so that it can report which one it needs. They lack functions of these modules, and fail with a SyntaxError at
- * an import that names them.
+ * Rewrites named imports that old Node versions lack. Those versions would otherwise fail with a SyntaxError before the
+ * package can report which version it needs.
  */
 export function readableImports(): Plugin {
   const readable = (_: string, names: string, _quote: string, module: string): string => {

@@ -1,6 +1,8 @@
-// Collects the type declarations of a package that users install. The compiler writes a file for each source file. Only those are taken that the entry
-// points need: imports of another package of the workspace lead to the file that declares the name, not to everything that the other package exports.
-// They are written as CommonJS, which both kinds of modules can import, so that a project with both has each type once.
+// Collects the type declarations of a published package. It includes only the files that the entry points need: an
+// import from another workspace package is redirected to the file that declares the name.
+//
+// The declarations are written as CommonJS, which both module systems can import, so that a project that uses both sees
+// each type once.
 import { readFileSync } from 'node:fs'
 import { dirname, join, posix } from 'node:path'
 import { entryOf, installedSpecifier, publicEntry, workspaceName } from './workspace.ts'
@@ -21,7 +23,7 @@ interface DeclarationSite {
 export class Declarations {
   /** The text of each file by its path in `dist`, such as `client/index.d.cts`. */
   readonly files = new Map<string, string>()
-  /** The specifiers of other packages, which npm installs. */
+  /** The specifiers of imported external packages, which npm installs. */
   readonly imports = new Set<string>()
   private readonly compiled: (name: string) => string
   private readonly provided: ReadonlyMap<string, string>
@@ -30,7 +32,10 @@ export class Declarations {
   private readonly entries: ReadonlyMap<string, string>
   private readonly open: string[]
 
-  /** `compiled` returns the directory with the compiler's files for a package. `provided` has the specifiers of workspace packages that come from a dependency. */
+  /**
+   * `compiled` returns a package's compiler output directory. `provided` maps the workspace packages that a dependency
+   * supplies to their import specifiers.
+   */
   constructor(compiled: (name: string) => string, entries: readonly string[], provided: ReadonlyMap<string, string>) {
     this.compiled = compiled
     this.provided = provided
@@ -43,7 +48,7 @@ export class Declarations {
     }
   }
 
-  /** The text of a file with the imports that it has in `dist`. */
+  /** Returns a file's text with its imports rewritten for `dist`. */
   private rewriteImports(path: string): string {
     return this.read(this.entries.get(path) ?? path)
       .replace(NAMES, (line, keyword: string, type: string | undefined, names: string, specifier: string) =>
@@ -82,7 +87,7 @@ export class Declarations {
     return sites.get(name) ?? { path, name }
   }
 
-  /** Where each name that a file exports is declared. */
+  /** Maps each export of a file to the place where it is declared. */
   private exportSites(path: string): ReadonlyMap<string, DeclarationSite> {
     const text = this.read(path.replace(/ts$/, 'd.ts'))
     const sites = new Map(Array.from(text.matchAll(DECLARED), ([, name = '']) => [name, { path, name }]))

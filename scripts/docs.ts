@@ -1,6 +1,10 @@
-// The documentation check: every file that a page names, and every link between pages, must exist. A code block that names a file after its
-// language, as in ```ts packages/sdk/client/src/index.ts, must be that file; `--write` copies it there. ```ts part of FILE must be lines of it.
-// The references of commands, settings and ACLs, and the .proto files, must be what the code generates; `--write` updates them, too.
+// Checks the documentation:
+// - Every file that a page names, and every link between pages, must exist.
+// - A code block that names a file, as in ```ts packages/sdk/client/src/index.ts, must equal that file.
+// - A block marked ```ts part of FILE must be an excerpt of that file.
+// - The command, setting and ACL references and the .proto files must match what the code generates.
+//
+// `--write` updates the whole-file blocks and the generated files.
 import { existsSync, globSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join, sep } from 'node:path'
 import { aclTable } from './references/acls.ts'
@@ -13,7 +17,7 @@ import { settingsReference } from './references/settings.ts'
 import { anchorOf } from './site/anchors.ts'
 import { ROOT, workspacePackages } from './workspace.ts'
 
-/** Each function gets the current text of its page. */
+/** The generator of each generated page. It receives the page's current text. */
 const GENERATED: Readonly<Record<string, (text: string) => string>> = {
   'docs/reference/acls.md': (text) => withGenerated(text, aclTable()),
   'docs/reference/cli.md': commandReference,
@@ -40,7 +44,7 @@ function check(page: string, what: string, candidates: readonly string[]): void 
     problems.push(`${page} names ${what}, which does not exist`)
 }
 
-/** Returns the page with the current text of the files that its code blocks name. */
+/** Returns the page with each code block that names a file refreshed from that file. */
 function withSources(page: string, text: string): string {
   return text.replace(/^(```\w+ (\S+)\n)(.*?)^```$/gms, (block, start: string, file: string) => {
     if (existsSync(join(ROOT, file))) return `${start}${readFileSync(join(ROOT, file), 'utf8')}\`\`\``
@@ -55,7 +59,7 @@ function checkParts(page: string, text: string): void {
       problems.push(`${page} shows lines that ${file} does not have`)
 }
 
-/** The names of the sections of a page in links, as GitHub makes them from the headings. */
+/** Returns the anchors that GitHub generates from a page's headings. */
 function readAnchors(path: string): ReadonlySet<string> {
   const text = readFileSync(path, 'utf8').replace(/^```.*?^```/gms, '')
   return new Set(Array.from(text.matchAll(/^#+ (.*)$/gm), ([, heading = '']) => anchorOf(heading)))
@@ -75,7 +79,8 @@ for (const page of pages) {
     if (section !== undefined && existsSync(target) && !readAnchors(target).has(section))
       problems.push(`${page} links to ${link}#${section}, which has no such heading`)
   }
-  // Source files are named from the root, from packages/, or in a package's own README from its directory or its src.
+  // A source path may be relative to the root or to packages/. In a package's README, it may also be relative to the
+  // package or its src directory.
   for (const [, file = ''] of text.matchAll(/`([\w@.-]+(?:\/[\w@.-]+)+\.(?:ts|js|mjs|yaml|proto|txt))`/g))
     check(
       page,

@@ -1,9 +1,12 @@
-// Gives the bundle of `@millrace/kafkajs` the file layout of kafkajs, on which tracers and deep imports depend. It has no `exports`, because those
-// imports come with and without an extension.
+// Gives the `@millrace/kafkajs` bundle the file layout of kafkajs, which tracers and deep imports rely on. The package
+// has no `exports` map, because deep imports are written both with and without a file extension.
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join, posix } from 'node:path'
 
-/** An old `@types/node` does not declare these, and does not compile with the library `esnext.disposable`. */
+/**
+ * Fallback declarations of the disposal types. Old versions of `@types/node` lack them and conflict with the
+ * `esnext.disposable` library.
+ */
 const DISPOSAL_TYPES = `declare global {
   interface Disposable {}
   interface AsyncDisposable {}
@@ -24,7 +27,7 @@ export const KAFKAJS_MANIFEST = {
 /** An expression for `module.exports`, or one for each named export. */
 type Module = string | Readonly<Record<string, string>>
 
-/** The variables of those expressions, with the files that they are loaded from. */
+/** The variables that `Module` expressions may use, and the file that each is loaded from. */
 const SOURCES = {
   api: 'dist/kafkajs/index.cjs',
   internals: 'dist/kafkajs/internals.cjs',
@@ -47,7 +50,7 @@ function modules(names: readonly string[]): Readonly<Record<string, Module>> {
     'src/consumer/assigners/index.js': pick('api.PartitionAssigners', ['roundRobin']),
     'src/loggers/index.js': { LEVELS: 'api.logLevel', createLogger: 'internals.createLogger' },
     'src/loggers/console.js': 'internals.consoleLogCreator',
-    // Applications patch its prototype to stop a busy timer, which this package does not have.
+    // An empty stub: applications patch this class to stop a busy timer in kafkajs, which this package does not have.
     'src/network/requestQueue/index.js': 'class RequestQueue {}',
     'src/network/socketFactory.js': 'internals.createSocketFactory',
     'src/producer/partitioners/index.js': pick('api.Partitioners', [
@@ -66,7 +69,9 @@ function modules(names: readonly string[]): Readonly<Record<string, Module>> {
   }
 }
 
-/** Plain assignments, which `import()` detects as named exports, and which test doubles can replace. */
+/**
+ * Generates a module that exports by plain assignment, so that `import()` detects the names and mocks can replace them.
+ */
 function moduleText(path: string, module: Module): string {
   const body =
     typeof module === 'string'
@@ -83,7 +88,7 @@ function moduleText(path: string, module: Module): string {
   return `'use strict'\n${requires.join('')}${body}`
 }
 
-/** Programs use the constants as enums: their members are types too. */
+/** Declares the constants as enums, because kafkajs programs also use their members as types. */
 function withEnums(declarations: string): string {
   return declarations
     .replaceAll(/const (\w+): (\{[^}]*\});\s*export type \1 = number;/g, 'enum $1 $2')
@@ -116,7 +121,7 @@ export function writeKafkajsLayout(directory: string, names: readonly string[]):
         withoutClient(readFileSync(join(declarations, path), 'utf8')),
       )
   write(KAFKAJS_MANIFEST.types, `/// <reference types="node" />\n${DISPOSAL_TYPES}export * from '../${SOURCES.api}'\n`)
-  // The classes and formats that belong to the result of `native()`.
+  // Export the client's classes and formats, for use with the result of `native()`.
   write('client.js', "module.exports = require('./dist/client/index.cjs')\n")
   write('client.d.ts', "export * from './dist/client/index.cjs'\n")
 }

@@ -23,7 +23,7 @@ function findNode() {
 /** Prints the npm command that provides a supported Node for this kind of installation. */
 function refuse(node) {
   const [project] = __dirname.split(`${sep}node_modules${sep}`)
-  // A global package `node` would collide with the system's command of that name, so it goes into this package.
+  // For a global install, put `node` inside this package, so that it does not collide with the system's `node`.
   const scope = existsSync(join(project, 'package.json')) ? '' : `--prefix "${dirname(__dirname)}" `
   console.error(refusal(process.versions.node))
   if (project.includes(`${sep}_npx${sep}`))
@@ -34,9 +34,9 @@ function refuse(node) {
   process.exitCode = 1
 }
 
-/** Runs this command with another Node, and passes on signals, the parent's messages and the exit code. */
+/** Reruns this command with another Node executable, forwarding signals, IPC messages and the exit code. */
 function runWith(node) {
-  // The channel also tells a server when this process is killed, and the server then shuts down.
+  // The IPC channel also lets a server notice that this process was killed, and shut down.
   const stdio = ['inherit', 'inherit', 'inherit', 'ipc']
   const args = [...process.execArgv, __filename, ...process.argv.slice(2)]
   const child = require('child_process').spawn(node, args, { stdio })
@@ -53,7 +53,7 @@ function runWith(node) {
 }
 
 if (refusal(process.versions.node) === null) {
-  // `main.js` does the same, but too late for Node 22, which starts the thread pool to read that file.
+  // Set the thread pool size here. `main.js` does so too, but Node 22 has already started the pool to load that file.
   if (process.argv[2] === 'server' && !process.env.UV_THREADPOOL_SIZE) process.env.UV_THREADPOOL_SIZE = '54'
   void import('./main.js')
 } else {

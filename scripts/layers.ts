@@ -16,15 +16,21 @@ import {
 
 /** The directories of `packages/`. A group imports only from itself and from the groups before it. */
 const GROUPS = ['core', 'cluster', 'sdk', 'services', 'connect', 'node', 'verify', 'cli']
-/** These import only from themselves and from `core`, so that the SDK never contains a broker. */
+/** The groups that may import only from themselves and `core`, so that the SDK never contains a broker. */
 const ONLY_CORE = ['cluster', 'sdk']
-/** The directories of `test-e2e/src`, under the same rule. */
+/** The directories of `test-e2e/src`. Each may import only from itself and from those before it. */
 const E2E_GROUPS = ['harness', 'faults', 'compat', 'bench', 'features']
-/** What end-to-end programs may import although its package does not export it: test tools, the hooks into a process, and the classes that `scale` measures. */
+/**
+ * The unexported modules that end-to-end programs may import: test tools, process hooks and the classes that the
+ * `scale` benchmark measures.
+ */
 const E2E_INTERNALS =
   /\/(?:sim\/src\/planted\/.*|testing\/src\/ports|base\/src\/(?:\w+\/)?limits|controller\/src\/index|controller-link\/(?:membership|controller-session))\.ts$/
 
-/** The simulator runs the random programs of the streams tests, which a published package must not export. */
+/**
+ * An allowed deep import. The simulator runs the random programs of the streams tests, which the published package must
+ * not export.
+ */
 const STREAMS_MODEL = '/sdk/streams/test/model/index.ts'
 
 const CORE = ['base', 'settings', 'codec', 'records', 'protocol', 'rpc', 'security']
@@ -147,7 +153,7 @@ const FORBIDDEN =
 /** Comments do not count toward this limit, so that nobody shortens an explanation to meet it. */
 const MAX_LINES = 400
 const COMMENT_LINE = /^\s*(\/\/|\/\*|\*( |\/|$))/
-/** Source files that may be longer, each with the reason why splitting it would make it harder to read. */
+/** The source files that may exceed the length limit, each with the reason why it is not split. */
 const LONG_FILES: Readonly<Record<string, string>> = {
   'packages/verify/sim/src/run/simulation.ts': 'the phases of one run, in their order',
   'packages/cluster/storage/src/segment/segment.ts':
@@ -156,7 +162,10 @@ const LONG_FILES: Readonly<Record<string, string>> = {
     'the only place that steps the state machine of a partition and applies its outputs, in an order that matters',
 }
 
-/** Import cycles are forbidden, also of types. Only in these directories under `packages/` do files still form one. Do not add to the list. */
+/**
+ * The directories under `packages/` that still have import cycles. Cycles are forbidden elsewhere, even for type
+ * imports. Do not add to this list.
+ */
 const CYCLIC_DIRECTORIES = ['verify/sim-world/src/network', 'verify/sim/src/cores/raft', 'verify/sim/src/invariants']
 
 const packages = workspacePackages(ROOT)
@@ -183,7 +192,10 @@ function checkManifest(name: string, { directory, manifest }: Package, allowed: 
   }
 }
 
-/** The root's package.json describes the package `millrace`. It must have what the packages inside of it have. Packages that need large libraries are installed on their own: connectors, and S3 for streams. */
+/**
+ * Checks that the root package.json, which describes `millrace`, lists the dependencies of all packages bundled into
+ * it. The connectors and streams-s3 need large libraries, so they are installed separately.
+ */
 function checkRoot(): void {
   const root = readManifest(ROOT)
   const { engines, exports = {}, typesVersions, dependencies = {} } = root
@@ -202,7 +214,7 @@ function checkRoot(): void {
   for (const name of inside)
     for (const [dependency, range] of Object.entries(packages.get(name)?.manifest.dependencies ?? {})) {
       const local = workspaceName(dependency)
-      // The build bundles the dependencies of `s3`.
+      // The dependencies of `s3` are bundled at build time, so they are dev dependencies.
       const field = name === 's3' ? 'devDependencies' : 'dependencies'
       if (local !== null) inside.add(local)
       else if (field === 'dependencies') needed.add(dependency)
@@ -221,7 +233,7 @@ function checkImports(name: string, allowed: readonly string[], path: string): v
     if (local !== null && local !== name && !allowed.includes(local))
       problems.push(`${where}: ${name} may not import ${local}`)
     const isModel = /^@millrace\/[^/]+\/model$/.test(specifier) && name === 'sim'
-    // Without the libraries of a node, which a worker for connectors, a console or a registry does not need.
+    // These subpaths are allowed, so that a Connect worker, console or registry need not load a node's libraries.
     const isLight = /^@millrace\/(runtime\/(logger|cgroup|basic-world)|server\/services)$/.test(specifier)
     if (/^@millrace\/[^/]+\/(?!internal$)./.test(specifier) && !isModel && !isLight)
       problems.push(`${where}: import the package itself, not its file ${specifier}`)
@@ -256,7 +268,7 @@ function checkGroup(name: string, allowed: readonly string[]): void {
       problems.push(`scripts/layers.ts: ${name} in ${group} may not import ${other} in ${groupOf(other)}`)
 }
 
-/** The files that each file under a directory imports by a relative path. */
+/** Maps each file under a directory to the files that it imports by relative path. */
 function importsUnder(directory: string): ReadonlyMap<string, readonly string[]> {
   const importsOf = (path: string): string[] =>
     Array.from(readFileSync(path, 'utf8').matchAll(/from\s*'(\.[^']+)'/g), ([, file = '']) => join(dirname(path), file))
@@ -283,7 +295,7 @@ function checkFiles(directory: string): void {
   checkCycles(imports)
 }
 
-/** End-to-end programs use a package through its exports, or the fixtures of its tests. */
+/** Checks that end-to-end programs import only a package's exports or its test fixtures. */
 function checkEndToEnd(): void {
   const directory = join(ROOT, 'test-e2e', 'src')
   const rankOf = (path: string): number => E2E_GROUPS.indexOf(relative(directory, path).split(sep)[0] ?? '')
@@ -300,7 +312,7 @@ function checkEndToEnd(): void {
   checkFiles(directory)
 }
 
-/** The shop shows what users can do, so it imports only its own files and the packages that they can install. */
+/** Checks that the example shop imports only its own files and published packages, as a user's code would. */
 function checkShop(): void {
   const directory = join(ROOT, 'examples', 'shop')
   const { dependencies = {} } = readManifest(directory)

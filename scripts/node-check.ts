@@ -1,9 +1,9 @@
-// The code with which an installed package refuses a version of Node that `engines` does not admit. Every version of Node can read it.
+// Generates the code with which an installed package rejects unsupported Node versions. It must parse on any version.
 
-/** Carets for whole majors, then an open end, as in `^22.15.0 || >=23.8.0`. */
+/** The supported form of `engines`: caret ranges followed by an open range, as in `^22.15.0 || >=23.8.0`. */
 const RANGE = /^(?:\^\d+\.\d+\.0 \|\| )*>=\d+\.\d+\.0$/
 
-/** A function that takes a version of Node, and returns the message that refuses it, or null if it is in the range. */
+/** Returns the source of a function that maps a Node version to an error message, or to null if it is supported. */
 export function nodeRefusal(engines: string): string {
   if (!RANGE.test(engines)) throw new Error(`package.json: engines must have the form of ${RANGE}, not "${engines}"`)
   const oldest = Array.from(engines.matchAll(/(\d+)\.(\d+)\.0/g), ([, major, minor]) => [Number(major), Number(minor)])
@@ -15,7 +15,7 @@ export function nodeRefusal(engines: string): string {
   ].join(' ')
 }
 
-/** The beginning of each file of a library. */
+/** Returns the version check that is prepended to each library file. */
 export function nodeCheck(engines: string): string {
   return `{ const refusal = (${nodeRefusal(engines)})(process.versions.node); if (refusal) throw new Error(refusal); }`
 }

@@ -17,7 +17,7 @@ async function pack(target: string): Promise<void> {
   try {
     const directories = await builder.all(work)
     const args = ['pack', ...directories, '--pack-destination', target, '--ignore-scripts', '--loglevel', 'error']
-    // On Windows npm is a batch file, which only a shell runs, and Node does not quote the arguments for it.
+    // On Windows, npm is a batch file that needs a shell, so the arguments must be quoted by hand.
     const names =
       process.platform === 'win32'
         ? execSync(`npm ${args.map((arg) => `"${arg}"`).join(' ')}`, { encoding: 'utf8' })
@@ -31,7 +31,7 @@ async function pack(target: string): Promise<void> {
 
 const target = process.argv[2]
 if (target === undefined) {
-  // Packages have this script as their `prepack`, because their own files are sources of the workspace.
+  // This script is also each package's `prepack`. Failing here keeps `npm pack` from packing unbuilt sources.
   process.stderr.write(USAGE)
   process.exitCode = 2
 } else await pack(resolve(target))

@@ -1,7 +1,8 @@
-// Builds the packages that users install: `millrace`, described by the root's package.json, and each package in `packages/` that is not private. The
-// workspace has many packages and users get few: a public package contains the internal ones that it needs. Their code is bundled, because Node spends
-// most of the time of an import on finding and opening files. Packages of the registry are not bundled, but remain dependencies (except in `s3-bundle.ts`).
-// Each library is written twice, as an ES module and as CommonJS.
+// Builds the published packages: `millrace` (the root package.json) and every non-private package in `packages/`.
+//
+// A published package bundles the internal packages that it needs, because Node spends most of an import on finding and
+// opening files. Third-party packages remain dependencies (except in `s3-bundle.ts`). Each library is emitted both as
+// an ES module and as CommonJS.
 import { execFileSync } from 'node:child_process'
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { isBuiltin } from 'node:module'
@@ -28,18 +29,30 @@ import {
   workspacePackages,
 } from './workspace.ts'
 
-/** Has the classes of errors, which users compare with `instanceof`. They must exist once, so a package imports them from the one that it depends on. */
+/**
+ * The package with the error classes. `instanceof` needs a single copy of them, so a published package imports them
+ * from its dependency instead of bundling them.
+ */
 const SHARED = 'base'
-/** Neither depends on a package nor is a dependency of one, so that a connector is installed from a single tarball. Nothing in it must exist only once. */
+/**
+ * The package that is bundled into its users and has no workspace dependency, so that a connector installs from a
+ * single tarball. It is safe to have several copies of it.
+ */
 const SELF_CONTAINED = 'connect'
-/** Bundled only as an ES module, which every supported Node can require. Its CommonJS entry does that, and gives CommonJS projects the types. */
+/**
+ * The CLI is bundled only as an ES module, which every supported Node can require. Its CommonJS entry just requires
+ * that module and provides types for CommonJS projects.
+ */
 const COMMAND_LINE = 'cli'
-/** Contains the client, so that it replaces kafkajs as a single tarball. It is only CommonJS, because tracers patch `require`. */
+/**
+ * This package bundles the client, so that a single tarball replaces kafkajs. It is CommonJS only, because tracers
+ * patch `require`.
+ */
 const KAFKAJS = 'kafkajs'
-/** A dependency that is only an ES module. The CommonJS files contain it, because their loaders could not require it. */
+/** An ESM-only dependency. It is bundled into the CommonJS files, whose loaders could not require it. */
 const ONLY_MODULE = 'jose'
 
-/** Specifiers of the workspace's packages that come from a dependency, by directory. */
+/** Maps the directory of each workspace package that a dependency supplies to its import specifier. */
 type Provided = ReadonlyMap<string, string>
 /** Source files, by their path in `dist` without its extension. */
 type Input = Readonly<Record<string, string>>
@@ -69,10 +82,13 @@ export class PackageBuilder {
     rmSync(this.declarations, { recursive: true, force: true })
   }
 
-  /** Writes the files of `millrace`. It contains everything and depends on no other package of the workspace, so that git is enough to install it. */
+  /**
+   * Writes the `millrace` package. It bundles all the workspace packages that it needs, so it can be installed from
+   * git.
+   */
   async millrace(target: string): Promise<void> {
     const entries = exportedPackages(readManifest(this.root)).map((name) => `${name}/index`)
-    // The command line starts processes with these files, in the directory above its code.
+    // The CLI spawns these programs, and expects them in the directory above its own code.
     const programs = { main: this.source(COMMAND_LINE, 'main.js'), ...this.queryEngine }
     await this.write(target, entries, new Map(), programs)
     const launcher = readFileSync(join(this.root, 'scripts', 'launcher.cjs'))
@@ -119,7 +135,7 @@ export class PackageBuilder {
     this.describe(KAFKAJS, target, { ...KAFKAJS_MANIFEST, dependencies })
   }
 
-  /** The entries of a package that exist for the other packages, each with its subpath in `exports`. */
+  /** Returns the entry points that a package exports only for other Millrace packages, with their subpaths. */
   private internalEntries(name: string, provided: Provided): InternalEntry[] {
     const entries: InternalEntry[] = []
     if (this.packages.get(name)?.manifest.exports?.['./internal'])
@@ -128,12 +144,12 @@ export class PackageBuilder {
     return entries
   }
 
-  /** The program that runs the statements of queries. */
+  /** The entry point of the process that executes SQL queries. */
   private get queryEngine(): Input {
     return { 'query-engine': this.source('query', 'query-engine.js') }
   }
 
-  /** Whether the code of a package is bundled into another one. */
+  /** Whether package `wanted` is bundled into package `name`. */
   private contains(name: string, wanted: string, provided: Provided): boolean {
     const directories = Object.keys(this.packages.get(name)?.manifest.dependencies ?? {}).map(workspaceName)
     return directories.some(
@@ -158,7 +174,7 @@ export class PackageBuilder {
     return provided
   }
 
-  /** Bundles entries such as `client/index` into `dist` and returns the specifiers that are left. */
+  /** Bundles entries such as `client/index` into `dist`, and returns the specifiers that remain external. */
   private async write(
     target: string,
     entries: readonly string[],
@@ -176,7 +192,7 @@ export class PackageBuilder {
     // The code that reads peer.proto looks for it two directories above itself.
     const needsProto = chunks.some(({ code }) => code.includes('/peer.proto'))
     if (needsProto && target !== this.root) cpSync(join(this.root, 'proto'), join(target, 'proto'), { recursive: true })
-    // The console looks for them in the directory above its code.
+    // The console expects its assets in the directory above its code.
     if (chunks.some(({ code }) => code.includes('"console.css"'))) await this.writeAssets(join(dist, 'assets'))
     if (chunks.some(({ code }) => code.includes(`"${S3_BUNDLE}"`)))
       await writeS3Bundle(this.source('s3', 'index.ts'), dist)
@@ -218,7 +234,7 @@ export class PackageBuilder {
       chunkFileNames: 'chunks/[name]-[hash].cjs',
       strict: true,
       intro: nodeCheck(this.engines),
-      // Jest has `import()` only with a flag of Node.
+      // Jest supports `import()` only behind a Node flag.
       dynamicImportInCjs: false,
     })
     if (chunks.some(({ moduleIds }) => moduleIds.some((id) => id.includes(join('node_modules', ONLY_MODULE)))))
@@ -235,9 +251,10 @@ export class PackageBuilder {
       cwd: this.root,
       platform: 'node',
       transform: { target: 'node22' },
-      // Files only declare things, so one whose exports are unused can be left out.
+      // Modules have no side effects, so unused ones can be dropped.
       treeshake: { moduleSideEffects: false },
-      // The first depends on the load of the machine. And what one package loads late, another one may need from its start.
+      // Disable two warnings: timings depend on machine load, and one package may statically import what another loads
+      // lazily.
       checks: { bundlerTimings: false, ineffectiveDynamicImport: false },
       plugins: [
         lazyPackages(this.root),
@@ -247,14 +264,14 @@ export class PackageBuilder {
         { name: 'workspace', resolveId },
       ],
     })
-    // The code keeps its names and says which source file each part is from, so stack traces need no source maps.
-    // Editors read doc comments from the declarations.
+    // No source maps are needed, because the output keeps its names and labels each source file. JSDoc is dropped,
+    // because editors read it from the declarations.
     const { output } = await bundle.write({ ...options, comments: { jsdoc: false } })
     await bundle.close()
     return output.filter((file) => file.type === 'chunk')
   }
 
-  /** Writes what browsers load from the console: the style sheet, and all scripts as one file. */
+  /** Writes the console's browser assets: the style sheet and a single script bundle. */
   private async writeAssets(directory: string): Promise<void> {
     const source = this.packageDirectory('console')
     const bundle = await rolldown({ input: join(source, 'browser', 'main.ts'), platform: 'browser' })
@@ -263,7 +280,7 @@ export class PackageBuilder {
     cpSync(join(source, 'assets', 'console.css'), join(directory, 'console.css'))
   }
 
-  /** Null leaves files and Node's own modules to the bundler. */
+  /** Resolves a package import. Returns null for paths and Node built-ins, which the bundler resolves itself. */
   private resolve(specifier: string, provided: Provided): string | { id: string; external: true } | null {
     if (/^(?:[./]|node:|[A-Za-z]:|\0|@oxc-project\/)/.test(specifier)) return null
     const directory = workspaceName(specifier)
@@ -285,7 +302,7 @@ export class PackageBuilder {
     return join(this.packageDirectory(name), 'src', file)
   }
 
-  /** The fields that differ between the workspace, which runs sources, and the installed package. */
+  /** Returns the manifest fields that differ between the workspace and the published package. */
   private installed(name: string, provided: Provided, imports: ReadonlySet<string>): Partial<Manifest> {
     const internal = this.internalEntries(name, provided)
     const types = Object.fromEntries(internal.map(({ subpath, entry }) => [subpath, libraryTypes(...entry)]))
@@ -305,7 +322,10 @@ export class PackageBuilder {
     }
   }
 
-  /** The range in which a package needs another one. What is bundled from other packages is in the manifest of the root, except what only this one has. */
+  /**
+   * Returns the version range of dependency `name` for package `of`. A third-party range comes from the root manifest,
+   * or else from the package's own.
+   */
   private version(name: string, of: string): string {
     const directory = workspaceName(name)
     const range = readManifest(this.root).dependencies?.[name] ?? this.packages.get(of)?.manifest.dependencies?.[name]
@@ -330,7 +350,7 @@ export class PackageBuilder {
 /** The specifiers that bundled code loads from outside its package. */
 function externalImports(chunks: readonly OutputChunk[]): string[] {
   const written = new Set([S3_BUNDLE, ...chunks.map(({ fileName }) => fileName)])
-  // The bundler also names imports that it has removed.
+  // The bundler also lists imports that it has removed, so check that they still appear in the code.
   const left = chunks.flatMap(({ imports, dynamicImports, code }) =>
     [...imports, ...dynamicImports].filter((name) => !written.has(name) && code.includes(`"${name}"`)),
   )

@@ -1,5 +1,5 @@
-// Points packed manifests and READMEs to the repository. Its URL comes from the environment of a GitHub workflow, so a
-// fork's packages point to the fork, and packages that are built elsewhere point nowhere.
+// Adds repository links to packed manifests and READMEs. The URL comes from the GitHub workflow's environment, so a
+// fork's packages link to the fork, and packages built elsewhere have no links.
 import { posix } from 'node:path'
 
 function repositoryUrl({ GITHUB_SERVER_URL: server, GITHUB_REPOSITORY: name }: NodeJS.ProcessEnv): string | null {
@@ -17,7 +17,7 @@ export function repositoryFields(directory: string, env = process.env): object {
   }
 }
 
-/** Turns the relative links of the README in `directory` into URLs of the built commit, or else into plain paths. */
+/** Rewrites a README's relative links as URLs of the built commit, or as plain paths if the repository is unknown. */
 export function withoutRelativeLinks(readme: string, directory: string, env = process.env): string {
   const url = repositoryUrl(env)
   return readme.replaceAll(/\[([^[\]]+)\]\(([^)#:]+)(#[^)]*)?\)/g, (_, text: string, link: string, anchor?: string) => {

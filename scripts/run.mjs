@@ -1,5 +1,5 @@
-// `node scripts/run.mjs FILE ARGS` is `node FILE ARGS` on a machine that may have only Node 20 and npm. It first
-// installs what is missing: a Node that runs the sources, pnpm, and the dependencies. So it has no dependencies itself.
+// `node scripts/run.mjs FILE ARGS` runs `node FILE ARGS` on a machine that may have only Node 20 and npm. It first
+// installs whatever is missing (a newer Node, pnpm and the dependencies), so it cannot have dependencies itself.
 // `node scripts/run.mjs pnpm ARGS` runs the project's version of pnpm.
 import { spawn, spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
@@ -14,19 +14,19 @@ const root = dirname(dirname(fileURLToPath(import.meta.url)))
 const tools = join(root, '.tools')
 const isWindows = process.platform === 'win32'
 const PNPM = /@([^+]+)/.exec(readManifest(root).packageManager)[1]
-/** The sources have `using` declarations, which older versions of Node run only after the build. */
+/** The oldest Node that can run the sources directly, because they contain `using` declarations. */
 const NODE_MAJOR = 24
 const LOCK_TIMEOUT_MS = 30 * 60_000
-/** This file has the hash of the lockfile whose installation was completed. */
+/** The file that records the lockfile hash of the last completed install. */
 const stamp = join(tools, 'installed')
-/** Where `npm run setup` installs what some tests need. */
+/** The directory in which `npm run setup` installs test dependencies. */
 const testCache = join(process.env.XDG_CACHE_HOME || join(homedir(), '.cache'), 'millrace-tests')
 
 function readManifest(directory) {
   try {
     return JSON.parse(readFileSync(join(directory, 'package.json'), 'utf8'))
   } catch (error) {
-    // npm may not have written a manifest in .tools yet, or only a part of it.
+    // The manifest in .tools may be missing or only partly written.
     if (directory === root) throw error
     return {}
   }
@@ -67,7 +67,7 @@ function fail(text) {
   process.exit(1)
 }
 
-/** On Windows, npm and pnpm are batch files, which only the command interpreter runs. */
+/** Returns the command line for a program on the PATH. On Windows, npm and pnpm are batch files and need cmd.exe. */
 function onPath(program) {
   return isWindows ? [process.env.comspec ?? 'cmd.exe', '/d', '/c', program] : [program]
 }
@@ -78,14 +78,16 @@ function findTool(name) {
   return readManifest(tools).dependencies?.[name] !== undefined && existsSync(directory) ? directory : null
 }
 
-/** Returns the path of the running Node if it is new enough, and otherwise that of the one in .tools, or null. */
+/**
+ * Returns the path of a recent enough Node: the running one, or else the one in .tools. Returns null if there is none.
+ */
 function findNode() {
   if (parseInt(process.versions.node) >= NODE_MAJOR) return process.execPath
   const directory = findTool(nodePackage().name)
   return directory && join(directory, 'bin', nodePackage().binary)
 }
 
-/** The names are those that the package `node` installs. Only the one for Apple's processors has "bin" in it. */
+/** Returns the name of the npm package with this platform's Node binary. Only the Apple Silicon name contains "bin". */
 function nodePackage() {
   const { platform, arch } = process
   if (isWindows) return { name: `node-win-${arch === 'ia32' ? 'x86' : arch}`, binary: 'node.exe' }
@@ -142,9 +144,8 @@ function isRunning(pid) {
 }
 
 /**
- * Waits until no other process installs anything, and returns the function that releases the lock. A process writes a
- * file with its ID as the name, and has the lock if it then sees no file of another running process. So the file of a
- * process that was killed blocks nobody.
+ * Acquires the install lock, and returns a function that releases it. Each process writes a file named after its PID,
+ * and holds the lock if no other live process has such a file. A killed process therefore blocks nobody.
  */
 async function lock() {
   const directory = join(tools, 'locks')
@@ -168,7 +169,9 @@ async function lock() {
   }
 }
 
-/** Returns the result of `find`. If there is none, it calls `install` first, unless another process gets ahead. */
+/**
+ * Returns the result of `find`, calling `install` first if it is missing and no other process installs it meanwhile.
+ */
 async function provide(find, install) {
   const found = find()
   if (found) return found
@@ -191,11 +194,11 @@ function environment(node) {
 
 function run(node, [file, ...args]) {
   const child = spawn(file, args, { stdio: 'inherit', env: environment(node) })
-  // A terminal sends Ctrl-C to the child too. Any other SIGINT reaches only this process. On Windows all signals come
-  // from the console, which sends them to the child too, and `kill` would end it without a clean stop.
+  // Forward only the signals that the child does not receive itself. A terminal sends Ctrl-C to both processes. On
+  // Windows the console sends every signal to both, and `kill` would prevent a clean shutdown.
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGBREAK'])
     process.on(signal, () => isWindows || (signal === 'SIGINT' && isatty(0)) || child.kill(signal))
-  // npm sends signals only to its shell, which exits without forwarding them. The child must then stop, too.
+  // Stop the child if our parent exits. npm signals only its shell, which exits without forwarding the signal.
   const parent = process.ppid
   if (process.env.npm_lifecycle_event !== undefined)
     setInterval(() => process.ppid === parent || child.kill('SIGTERM'), 500).unref()

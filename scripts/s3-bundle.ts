@@ -1,14 +1,15 @@
-// The installed AWS SDK would take a fifth of an installation, and few nodes use it. So a package with a node has the S3 layer and the
-// parts of the SDK that it needs in one file. Packages that use the SDK directly keep it as a dependency.
+// Bundles the S3 layer and the parts of the AWS SDK that it needs into one file, for packages that contain a node. The
+// full SDK would be a fifth of the install size, and few nodes use it. Packages that use the SDK directly keep it as a
+// dependency.
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Plugin, rolldown } from 'rolldown'
 import { readManifest } from './workspace.ts'
 
-/** The file, relative to the code in a directory of `dist`. It is CommonJS, which both kinds of modules can load. */
+/** The bundle's path, relative to a subdirectory of `dist`. It is CommonJS, so both module systems can load it. */
 export const S3_BUNDLE = '../s3.cjs'
 
-/** Points a node's `import()` of the S3 layer to the file. */
+/** Redirects a node's `import()` of the S3 layer to the bundle. */
 export function bundledS3(): Plugin {
   return {
     name: 'bundled-s3',
@@ -17,13 +18,13 @@ export function bundledS3(): Plugin {
   }
 }
 
-/** Writes the file, and the versions and licenses of the packages in it. */
+/** Writes the S3 bundle, along with the versions and licenses of the packages in it. */
 export async function writeS3Bundle(input: string, dist: string): Promise<void> {
   const bundle = await rolldown({
     input,
     platform: 'node',
     transform: { target: 'node22' },
-    // Only from the SDK's ES modules can the unused commands be left out.
+    // Prefer the SDK's ES modules, so that unused commands can be tree-shaken.
     resolve: { mainFields: ['module', 'main'], conditionNames: ['module', 'node', 'import', 'default'] },
     checks: { bundlerTimings: false, ineffectiveDynamicImport: false },
   })

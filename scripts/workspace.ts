@@ -25,12 +25,12 @@ export interface Manifest {
   readonly scripts?: Readonly<Record<string, string>>
 }
 
-/** The files of an entry point, by the conditions that loaders know. */
+/** The files of an entry point, keyed by export condition. */
 export type Conditions = Readonly<Record<string, string>>
 
 /**
- * How a library is exported. Node, bundlers and Bun can require an ES module, and get that one, so that a program has each class once. CommonJS is for
- * loaders that cannot, such as jest's.
+ * Returns a library's `exports` entry. Node, bundlers and Bun can require ES modules, so they always get the ES module
+ * and load each class once. The CommonJS build is for loaders that cannot, such as Jest's.
  */
 export function libraryExport(name: string, entry = 'index'): Conditions {
   const file = `./dist/${name}/${entry}.js`
@@ -48,12 +48,15 @@ export function entryOf(specifier: string): string {
   return `${name}/${file}`
 }
 
-/** The entry of the workspace that is published as `entry`. The `index.ts` of `connect` also has the worker. */
+/**
+ * Returns the source entry that is published as `entry`. `connect` differs, because its `index.ts` also exports the
+ * worker.
+ */
 export function publicEntry(entry: string): string {
   return entry === 'connect/index' ? 'connect/public' : entry
 }
 
-/** The specifier in an installed package. `provided` has the workspace's packages that come from a dependency. */
+/** Rewrites a workspace specifier for a published package. `provided` lists the packages that a dependency supplies. */
 export function installedSpecifier(specifier: string, provided: ReadonlyMap<string, string>): string {
   return specifier.replace(/^@millrace\/([^/]+)/, (whole, name: string) => provided.get(name) ?? whole)
 }
@@ -68,9 +71,8 @@ export function readManifest(directory: string): Manifest {
   return JSON.parse(readFileSync(join(directory, 'package.json'), 'utf8')) as Manifest
 }
 
-/** A package of the workspace. */
 export interface Package {
-  /** Its path from the root, such as `packages/sdk/client`. */
+  /** The path from the repository root, such as `packages/sdk/client`. */
   readonly directory: string
   readonly manifest: Manifest
 }
@@ -90,12 +92,12 @@ export function workspacePackages(root: string): ReadonlyMap<string, Package> {
   )
 }
 
-/** The name without the scope of the package that a specifier imports, or null for a package of the npm registry. */
+/** Returns the unscoped name of the workspace package that a specifier imports, or null for a third-party package. */
 export function workspaceName(specifier: string): string | null {
   return /^@millrace\/([^/]+)/.exec(specifier)?.[1] ?? null
 }
 
-/** The name of the package that contains a path from the root, or the path's first directory if there is none. */
+/** Returns the package that contains a root-relative path, or the path's first directory if no package does. */
 export function owningPackage(path: string): string {
   const [first = '', second = '', third = ''] = path.split(/[/\\]/)
   if (first !== 'packages') return first

@@ -1,5 +1,5 @@
-// Compares today's API reports with those of a release. A missing name is a break. Where a signature differs, the
-// compiler decides whether code that was written for the released one still compiles.
+// Compares the current API reports with those of a release. A missing name is a breaking change. If a signature
+// differs, the compiler checks whether code written for the release still compiles.
 import { spawnSync } from 'node:child_process'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -19,7 +19,9 @@ const COMPILER_OPTIONS = {
   isolatedModules: false,
 }
 
-/** Returns a message for each break. `directory` gets the compiler's input, and must be inside the checkout. */
+/**
+ * Returns a message for each breaking change. Compiler input is written to `directory`, which must be in the checkout.
+ */
 export function findBreaks(released: Reports, current: Reports, directory: string): string[] {
   const breaks: string[] = []
   const programs = new Map<string, readonly Use[]>()
@@ -45,14 +47,14 @@ function lostExports(old: Report, now: Report): string[] {
   })
 }
 
-/** Finds what the compiler would miss: it accepts an object type that has lost an optional member. */
+/** Finds removed members. The compiler alone would miss the removal of an optional member. */
 function lostMembers(old: Report, now: Report): string[] {
   const targets = (report: Report, { surface }: Item): Item[] =>
     surface.references.flatMap(({ target }) => ('module' in target && report.items.get(target)) || [])
   return [...old.items.values()].flatMap((item) => {
     const current = counterpart(now, item)
     if (current === undefined) return []
-    // A member may have moved into a base type, or with its inline type into a new declaration.
+    // The member may have moved to a base type, or its inline type may have become a named declaration.
     const known = new Set(targets(old, item).map(({ name }) => name))
     const holders = new Set([current])
     for (const holder of holders)
@@ -69,14 +71,14 @@ function counterpart(now: Report, { name }: Item): Item | undefined {
   return exported ? now.items.get(exported.declaration) : [...now.items.values()].find((item) => item.name === name)
 }
 
-/** A module that uses each changed declaration as it was released. */
+/** Generates a module that uses each changed declaration according to its released signature. */
 function releasedProgram(packageName: string, old: Report, now: Report): Use[] {
   const imports = old.importStatements().map((code) => ({ subject: 'an import', code }))
   const uses = [...old.items.values()].flatMap((item): Use[] => {
     const { name, directions } = item
     const line = (code: string): Use => ({ subject: name, code })
     const current = counterpart(now, item)
-    // A type that users cannot import may be renamed. It is then compared where it is used.
+    // An unexported type may be renamed. In that case it is compared through the declarations that use it.
     if (current === undefined && !now.exports.has(name)) return old.statements(item).map(line)
     const imported = line(`import { ${name} } from './${packageName}.js'`)
     if (current !== undefined && now.statements(current).join() === old.statements(item).join()) return [imported]

@@ -3,7 +3,7 @@ import type { Item, Report } from './report.ts'
 import type { PublicMember } from './surface.ts'
 import { declaresValue, nameOf, unwrap } from './syntax.ts'
 
-/** A program begins to use a package, or one of its parts, with one of these. Each needs an `@example`. */
+/** The entry points through which a program starts using a package. Each needs an `@example`. */
 const ENTRY_POINTS = new Set([
   'createClient',
   'Client.producer',
@@ -20,7 +20,7 @@ const ENTRY_POINTS = new Set([
   'planCluster',
 ])
 
-/** These types describe other libraries: OpenTelemetry's module, which users pass in whole, and kafkajs's broker. */
+/** Types that mirror other libraries and need no docs here: OpenTelemetry's module and kafkajs's broker. */
 const FOREIGN_TYPES = /\/open-telemetry\.ts |\/kafkajs\/\S+ (?:Broker|BrokerMetadata|ProduceRequest|FetchRequest)$/
 
 /** Returns a message for each problem, which begins with the path of its source file. */
@@ -50,10 +50,10 @@ function needsComment({ name, directions }: Item, { node, path, isReversed }: Pu
   const isNested = path.split('.').length > 2
   if ('kind' in node) return !isNested
   const type = node.typeAnnotation?.typeAnnotation.type
-  // These only tell the branches of a union apart.
+  // Members of type `never` or `undefined` only discriminate a union, so they need no comment.
   if (type === 'TSNeverKeyword' || type === 'TSUndefinedKeyword') return false
   if (type === 'TSFunctionType' && !isNested) return true
-  // An option is a member of a type of options, or an optional member of anything else that users pass in.
+  // A member counts as an option if it belongs to an options type, or is optional in any other input type.
   if (/(?:Options|Config|Connection)(?:_\d+)?$/.test(name) && !isNested) return true
   return node.optional === true && directions.has(isReversed ? 'output' : 'input')
 }

@@ -2,7 +2,10 @@
 import { posix } from 'node:path'
 import { declaredName, nameOf, type Node, parse } from './syntax.ts'
 
-/** The statements of one name in a file. Overloads, and a type and a value of the same name, have several. */
+/**
+ * The statements that declare one name in a file. There are several for overloads, or if a type and a value share the
+ * name.
+ */
 export interface Declaration {
   readonly name: string
   readonly module: Module
@@ -15,7 +18,7 @@ export interface Import {
   readonly from: string
 }
 
-/** What a name refers to. Only names from outside the workspace remain imports. */
+/** What a name resolves to. It is an `Import` only if the name comes from outside the workspace. */
 export type Target = Declaration | Import | Module
 
 export interface Export {
@@ -74,13 +77,13 @@ export class Module {
     }
   }
 
-  /** Resolves a name of this file, or with `from` one that it imports. Globals and type parameters have no target. */
+  /** Resolves a name in this file, or in the module `from`. Returns undefined for globals and type parameters. */
   lookUp(name: string, from?: string): Target | undefined {
     const imported = from === undefined ? this.imports.get(name) : { name, from }
     return imported === undefined ? this.declarations.get(name) : this.modules.resolve(this.path, imported)
   }
 
-  /** The text of the doc comment before a node, without its frame. It is empty if there is none. */
+  /** Returns the text of a node's doc comment without the comment markers, or '' if it has none. */
   docComment(node: Node): string {
     const comment = this.comments.findLast(({ end }) => end <= node.start)
     if (comment === undefined || this.text.slice(comment.end, node.start).trim() !== '') return ''

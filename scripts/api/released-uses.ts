@@ -1,5 +1,5 @@
-// Writes the code with which a program could have used a released declaration. The type names in that code mean today's
-// types, so each change is judged once, where it was made.
+// Generates code that uses a declaration as it was released. Other type names in that code refer to the current types,
+// so each change is reported only once, at the declaration that changed.
 import type { ESTree } from 'rolldown/utils'
 import type { Direction } from './report.ts'
 import { isMember, type Member, nameOf, type Node, parse } from './syntax.ts'
@@ -13,7 +13,7 @@ export interface Use {
 type Signature = ESTree.Function | ESTree.TSMethodSignature
 type TypeDeclaration = ESTree.Class | ESTree.TSInterfaceDeclaration | ESTree.TSTypeAliasDeclaration
 
-/** The name under which the released declaration stands beside today's. */
+/** Returns the alias that lets a released declaration coexist with the current one. */
 export function releasedName(name: string): string {
   return `Released${name}`
 }
@@ -55,9 +55,9 @@ export class ReleasedUses {
     const [passed, received] = ['old satisfies typeof now', 'now satisfies typeof old']
     const keys = 'void ((key: keyof typeof old): keyof typeof now => key)'
     if (node.type === 'TSTypeAliasDeclaration')
-      // A union may grow, as the codes of errors do.
+      // Adding to a union, such as the error codes, is not a breaking change.
       return node.typeAnnotation.type === 'TSUnionType' ? [passed] : [keys, ...this.byDirection(passed, received)]
-    // Only a type that users never receive is sure to be written by them, and so cannot get a required member.
+    // A new required member is a breaking change only in input-only types, which users must construct themselves.
     return this.directions.has('output') ? [keys] : [keys, passed]
   }
 
@@ -71,7 +71,9 @@ export class ReleasedUses {
     return [`const a = ${now}, b = ${old}`, ...this.byDirection('b satisfies typeof a', 'a satisfies typeof b')]
   }
 
-  /** A function with the released signature, which calls today's with the fewest and with the most arguments. */
+  /**
+   * Generates a function with the released signature that calls the current one, with and without optional arguments.
+   */
   private call(callee: string, { params, typeParameters, returnType }: Signature): string {
     const parameters = (params as readonly (ESTree.FormalParameter | ESTree.FormalParameterRest)[]).map(
       (node, index) => {

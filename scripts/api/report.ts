@@ -7,12 +7,12 @@ import { declaredName, declaresValue, type Node, unwrap } from './syntax.ts'
 export type Direction = 'input' | 'output'
 
 export interface Item {
-  /** The name in the report. It has a number if another declaration has the same name. */
+  /** The name in the report, with a numeric suffix if another declaration has the same name. */
   readonly name: string
   readonly declaration: Declaration
   readonly surface: Surface
   readonly directions: Set<Direction>
-  /** Whether only deprecated exports lead to the declaration. */
+  /** Whether the declaration is reachable only through deprecated exports. */
   readonly isDeprecated: boolean
 }
 
@@ -22,7 +22,7 @@ export interface ReportExport extends Omit<Export, 'resolve'> {
 
 const OPAQUE: Surface = { references: [], members: [], omissions: [] }
 
-/** Creates a report for each entry file, by the name of its package. A report imports what an earlier one exports. */
+/** Creates a report for each entry file, keyed by package name. Later reports import the exports of earlier ones. */
 export function createReports(workspace: Workspace, entries: ReadonlyMap<string, string>): ReadonlyMap<string, Report> {
   const modules = new Modules(workspace)
   const reported = new Map<Declaration, Import>()
@@ -53,7 +53,7 @@ export class Report {
         throw new Error(`The export ${name} cannot be reported. Export a declaration of the workspace.`)
       this.exports.set(name, { declaration, isTypeOnly: isTypeOnly && isValue(declaration), isDeprecated })
     }
-    // Values come before types, so that a type gets its direction from the functions that use it.
+    // Visit values before types, so that the functions that use a type determine whether it is an input or an output.
     const rank = ({ declaration, isDeprecated }: ReportExport) =>
       (isDeprecated ? 2 : 0) + (isValue(declaration) ? 0 : 1)
     const ranked = [...this.exports].sort(([, a], [, b]) => rank(a) - rank(b))
@@ -118,7 +118,7 @@ export class Report {
       isDeprecated: use.isDeprecated,
     }
     this.items.set(target, item)
-    // Users may pass an instance of a class back, but they do not implement it.
+    // Classes count as outputs: users may pass an instance back, but do not implement the class.
     const direction = isValue(target) ? 'output' : use.direction
     if (item.directions.has(direction)) return
     item.directions.add(direction)

@@ -2,20 +2,20 @@
 import { type Declaration, type Import, Module } from './modules.ts'
 import { children, isMember, type Member, nameOf, type Node, unwrap } from './syntax.ts'
 
-/** A place in a declaration that names another one. */
+/** A reference from one declaration to another. */
 export interface Reference {
   readonly start: number
   readonly end: number
   readonly target: Declaration | Import
-  /** The name in the file of the reference. */
+  /** The name as written in the referencing file. */
   readonly localName: string
-  /** Whether values flow here against the direction of the declaration, as the arguments of a function do. */
+  /** Whether input and output are swapped at this position, as they are in a function's parameters. */
   readonly isReversed: boolean
 }
 
 export interface PublicMember extends Pick<Reference, 'isReversed'> {
   readonly node: Member
-  /** The way from the declaration to the member, such as `RunOptions.retry.attempts`. */
+  /** The path from the declaration to the member, such as `RunOptions.retry.attempts`. */
   readonly path: string
   /** Whether the member belongs to an object type, and not directly to a class or an interface. */
   readonly isInline: boolean
@@ -24,20 +24,24 @@ export interface PublicMember extends Pick<Reference, 'isReversed'> {
 export interface Surface {
   readonly references: Reference[]
   readonly members: PublicMember[]
-  /** The parts that are not part of the API, each with the text that a report has in its place. */
+  /** The non-public text ranges, each with its replacement in the report. */
   readonly omissions: { readonly start: number; readonly end: number; readonly text: string }[]
 }
 
-/** The fields of nodes that hold the name of another declaration. */
+/** The AST fields that hold the name of another declaration. */
 const NAME_FIELDS = new Set(['typeName', 'exprName', 'expression', 'superClass', 'qualifier'])
-/** The parts of a node and the compiled graph of a streams application. Tests can reach them, but they are no API. */
+/**
+ * Matches the internals of a node and of a compiled streams topology. Tests can reach them, but they are not public
+ * API.
+ */
 const INTERNALS =
   /^packages\/(?:cluster|node\/server|core\/base\/src\/world|sdk\/streams\/src\/graph\/(?:node|topology))\b/
 const SETTING = /^\{(?=.*\bdoc: )[^{]*?\btype: ['"]([A-Z]+)['"];/s
 
 /**
- * Members are hidden if they are private, protected or tagged `@internal`. So is a constructor that needs an instance
- * of a class that is not among `exported`, because users cannot call it. Returns null for one of the `INTERNALS`.
+ * Returns the public surface of a declaration, or null if it is in `INTERNALS`. Omits private, protected and
+ * `@internal` members. Also omits constructors that users cannot call because they take an instance of an unexported
+ * class.
  */
 export function surfaceOf(declaration: Declaration, exported: ReadonlySet<Declaration>): Surface | null {
   if (INTERNALS.test(declaration.module.path) && !exported.has(declaration)) return null
@@ -66,7 +70,7 @@ function scan({ name, module, statements }: Declaration, isInternal: (constructo
     const { isReversed, isInline } = outer
     const path = isMember(node) ? `${outer.path}.${nameOf(node.key)}` : outer.path
     if (isMember(node) && isHidden(node)) return omit(node, '')
-    // Of a connector's setting, only the name and the type are reported. Its description and its choices may change.
+    // Report only the name and type of a connector setting. Its description and choices are free to change.
     const setting = node.type === 'TSTypeLiteral' ? SETTING.exec(module.text.slice(node.start, node.end)) : null
     if (setting !== null) return omit(node, `{ type: '${setting[1]}'; doc: string }`)
     if (isMember(node)) surface.members.push({ node, path, isReversed, isInline })

@@ -31,7 +31,7 @@ const config = {
   inProcess: { tests: target.tests },
   testRunnerNodeArgs: ['--min-semi-space-size=64', '--max-semi-space-size=64', '--max-old-space-size=1024'],
   coverageAnalysis: 'perTest',
-  // Code that runs only while a module loads would need a new process for each mutant.
+  // Skip code that runs only at module load, because each such mutant would need a new process.
   ignoreStatic: true,
   ignorePatterns: ['**', ...[...target.mutate, ...target.tests].map((glob) => `!${glob}`)],
   symlinkNodeModules: false,
@@ -47,7 +47,7 @@ mkdirSync(output, { recursive: true })
 writeFileSync(`${output}/config.json`, JSON.stringify(config))
 const { status } = spawnSync(process.execPath, [STRYKER, 'run', `${output}/config.json`, ...options], {
   stdio: 'inherit',
-  // A mutant must not rewrite the transcripts.
+  // A mutant must not overwrite the expected scenario transcripts.
   env: { ...process.env, MILLRACE_REWRITE: '0' },
 })
 process.exitCode = status ?? 1

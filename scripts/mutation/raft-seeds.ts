@@ -1,4 +1,4 @@
-// A few of the seeds that `npm test` simulates. Every surviving mutant runs all of them.
+// A small subset of the simulation seeds of `npm test`, because every surviving mutant has to run them all.
 import { expect, it } from 'vitest'
 import { RaftSimulation } from '../../packages/verify/sim/src/cores/raft/raft-simulation.ts'
 

@@ -7,7 +7,7 @@ import { configureGlobal } from 'fast-check'
 import { collectTests, type Test } from './test-api.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
-/** In the sandbox, which is the working directory. Stryker replaces this process after a timeout. */
+/** The file in Stryker's sandbox that preserves the test order when Stryker restarts this process after a timeout. */
 const FASTEST_FIRST = 'fastest-first.json'
 
 /** The global through which instrumented code selects its mutant and reports its coverage. */
@@ -23,7 +23,7 @@ interface MutantRun {
   readonly activeMutant: { readonly id: string }
   /** The tests that reach the mutant. */
   readonly testFilter?: readonly string[]
-  /** A mutant that is reached more often is in an endless loop, and throws. */
+  /** A mutant that is hit more often than this is assumed to be in an infinite loop, and throws. */
   readonly hitLimit?: number
 }
 
@@ -79,7 +79,7 @@ class InProcessRunner {
   }
 }
 
-/** Modules keep their URLs in the checkout, so that the workspace's links work, and get their instrumented text from the sandbox. */
+/** Loads instrumented sources from the sandbox under their original URLs, so that workspace links still resolve. */
 function loadFromSandbox(): void {
   const testApi = import.meta.resolve('./test-api.ts')
   registerHooks({

@@ -1,8 +1,11 @@
-/** Globs, relative to the repository. */
+/** A mutation testing target. Its globs are relative to the repository root. */
 export interface Target {
   /** The source files to mutate. `!` excludes files. */
   readonly mutate: readonly string[]
-  /** A surviving mutant runs every test that reaches it, so these should take about a second together. */
+  /**
+   * The test files. They should take about a second in total, because a surviving mutant runs every test that covers
+   * it.
+   */
   readonly tests: readonly string[]
 }
 

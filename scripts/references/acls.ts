@@ -1,4 +1,4 @@
-// Generates the table of docs/reference/acls.md from the one that `aclsFor` uses.
+// Generates the table in docs/reference/acls.md from the data behind `aclsFor`.
 import { APPLICATION_ACLS } from '../../packages/sdk/client/src/security/application-acls.ts'
 import { code, table } from './markdown.ts'
 
@@ -8,7 +8,10 @@ const RESOURCE_TYPES: Readonly<Record<string, string>> = {
   'transactional-id': 'Transactional ID',
 }
 
-/** `{deadLetterTopic}` is the option `--dead-letter-topic`, and `{topics}` is `--topic`. */
+/**
+ * Renames placeholders after their CLI options: `{deadLetterTopic}` becomes `DEAD_LETTER_TOPIC`, and `{topics}` becomes
+ * `TOPIC`.
+ */
 function withOptionNames(template: string): string {
   return template.replaceAll(/\{(\w+?)s?\}/g, (_, name: string) => name.replaceAll(/[A-Z]/g, '_$&').toUpperCase())
 }

@@ -3,7 +3,7 @@ import type { Command, Option } from 'commander'
 import { createProgram } from '../../packages/cli/src/command-line.ts'
 import { code, GENERATED_NOTICE, page, sentence, table } from './markdown.ts'
 
-/** An option that at least this many commands define alike is described once. */
+/** An option that at least this many commands share is documented only once. */
 const MIN_COMMANDS_OF_COMMON_OPTION = 15
 
 export function commandReference(): string {
@@ -80,7 +80,10 @@ function section(command: Command, path: readonly string[], common: ReadonlyMap<
   ]
 }
 
-/** Commander has no getter for this text, so the help is printed without its generated part. */
+/**
+ * Returns the text that follows a command's help. Commander has no getter for it, so this prints the help without its
+ * generated part.
+ */
 function textAfterHelp(command: Command): string {
   let text = ''
   command

@@ -2,7 +2,7 @@
 
 export const GENERATED_NOTICE = '<!-- Generated from the code. To update it, run: node scripts/docs.ts --write -->'
 
-/** Replaces what a page has between the notice and the end marker. */
+/** Replaces the text between a page's "generated" notice and its end marker. */
 export function withGenerated(text: string, generated: string): string {
   const start = text.indexOf(GENERATED_NOTICE) + GENERATED_NOTICE.length
   return `${text.slice(0, start)}\n\n${generated}\n\n${text.slice(text.indexOf('<!-- End of generated text -->'))}`
@@ -12,18 +12,18 @@ export function code(text: string): string {
   return `\`${text}\``
 }
 
-/** Help text as a sentence. Flags become code, and what Markdown would interpret is escaped. */
+/** Formats help text as a Markdown sentence, with flags as code and special characters escaped. */
 export function sentence(text: string): string {
   const escaped = text
     .replaceAll(/\s+/g, ' ')
     .replaceAll(/[\\*<[]|\b_|(?<=\b_)_/g, '\\$&')
     .replaceAll(/(?<=^|[ (])--[a-z][a-z-]*/g, code)
-    // A first word with other characters is a name, such as `host:port` or `log.dirs`.
+    // Capitalize the first word, unless it is a name such as `host:port` or `log.dirs`.
     .replace(/^[a-z](?=[a-z-]*(?:[,;:]? |$))/, (letter) => letter.toUpperCase())
   return /(^|[.…?])$/.test(escaped) ? escaped : `${escaped}.`
 }
 
-/** Nothing if there are no rows. */
+/** Formats a Markdown table, or returns '' if there are no rows. */
 export function table(titles: readonly string[], rows: readonly (readonly string[])[]): string {
   const line = (cells: readonly string[]): string =>
     `| ${cells.map((cell) => cell.replaceAll('|', '\\|')).join(' | ')} |`

@@ -1,5 +1,5 @@
-// Generates the files of proto/millrace from the declarations in the rpc package. Names, tags and types come from the codecs themselves, and
-// only the comments and the order from their source text.
+// Generates proto/millrace from the declarations in the rpc package. Names, tags and types come from the codec objects.
+// Only comments and ordering are read from the source text.
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import * as rpc from '../../packages/cluster/rpc/src/index.ts'
@@ -30,12 +30,12 @@ function fileText(name: string, source: string, all: readonly Declaration[]): st
   return `${sections.join('\n\n')}\n`
 }
 
-/** Where the declaration begins, as a constant, a case of a frame or an argument; -1 if it is in another file. */
+/** Returns the position in `source` of a declaration (a constant, frame case or argument), or -1 if it is not there. */
 function position(source: string, { name }: Declaration): number {
   return source.search(String.raw`\b(?:(?:export )?const \w+ = |\w+: \[\s*\d+,\s*)?\w+\(\s*'${name}',`)
 }
 
-/** `source` begins with the declaration. */
+/** Generates the protobuf definition of a declaration. `source` must start at that declaration. */
 function definition(declared: Declaration, source: string): string[] {
   const member = (pattern: string, line: string): string[] => [...commentBefore(source, source.search(pattern)), line]
   if ('words' in declared) {
@@ -45,7 +45,7 @@ function definition(declared: Declaration, source: string): string[] {
     return block(`enum ${declared.name}`, values)
   }
   if ('cases' in declared) {
-    // The comment of a case that declares its message belongs to that message.
+    // If a case declares its message inline, the comment goes on the message rather than on the case.
     const cases = Object.entries(declared.cases).flatMap(([kind, [tag, { name }]]) =>
       member(String.raw`\b${kind}: \[${tag}, ${name}\]`, `${name} ${snakeCase(kind)} = ${tag};`),
     )

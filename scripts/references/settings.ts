@@ -7,7 +7,7 @@ import { code, GENERATED_NOTICE, page, sentence, table } from './markdown.ts'
 
 /** The settings that Apache Kafka's own classes declare. A line begins with the scope and the name. */
 const KAFKA_SETTINGS = 'packages/core/settings/test/kafka-settings.txt'
-/** Kafka has these, too, but declares them elsewhere. */
+/** Settings that Kafka also supports, but that are missing from `KAFKA_SETTINGS` because it declares them elsewhere. */
 const UNDECLARED_IN_KAFKA = /^(?:allow\.everyone\.if\.no\.acl\.found|super\.users|\w+\.replication\.throttled\.rate)$/
 const UNITS: readonly (readonly [suffix: RegExp, sizes: Readonly<Record<string, number>>])[] = [
   [/\.ms$/, { d: 86_400_000, h: 3_600_000, min: 60_000, s: 1000 }],
@@ -66,7 +66,7 @@ function inheritingTable(keys: readonly ConfigKey[]): string {
   )
 }
 
-/** A row for each remark, with the settings that share it. */
+/** Formats the table of settings that have no effect. Settings with the same explanation share a row. */
 function withoutEffect(keys: readonly ConfigKey[]): string {
   const byRemark = Map.groupBy(keys, ({ scope, documentation }) => `${scope} ${documentation}`).values()
   return table(
@@ -79,7 +79,7 @@ function withoutEffect(keys: readonly ConfigKey[]): string {
   )
 }
 
-/** The value as it is written, and in a larger unit if it is a multiple of one. */
+/** Formats a default value, adding a larger unit if the value is an exact multiple of it. */
 function formatDefault({ name, default: text }: ConfigKey): string {
   if (text === null || text === '') return text === null ? 'none' : 'empty'
   const value = Number(text)

@@ -1,4 +1,4 @@
-// Each function writes one kind of the files of a release.
+// Writes the release artifacts, with one function per kind.
 import { execFile } from 'node:child_process'
 import { cpSync, createReadStream, createWriteStream, readFileSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
@@ -19,9 +19,9 @@ export interface Release {
   readonly scratch: string
 }
 
-/** The Dockerfiles, by what their images add to the name of the standard one. */
+/** The Dockerfiles, keyed by the suffix of their image name. */
 const IMAGES = { '': 'deploy/Dockerfile', '-connect': 'deploy/connect.Dockerfile' }
-/** The console's script contains this package, which pnpm leaves out of the SBOM as a development dependency. */
+/** A library bundled into the console's script. pnpm omits it from the SBOM because it is a dev dependency. */
 const BROWSER_LIBRARY = 'idiomorph'
 const TIMEOUT_MS = 3_600_000
 
@@ -35,7 +35,7 @@ export async function writeTarballs({ target }: Release): Promise<void> {
   await run(process.execPath, 'scripts/pack.ts', target)
 }
 
-/** The images also stay in the engine. */
+/** Builds the container images and saves them as files. They also remain in the local container engine. */
 export async function writeImages({ version, commit, image, target, scratch }: Release): Promise<void> {
   const { GITHUB_SERVER_URL: server, GITHUB_REPOSITORY: repository } = process.env
   const facts = { version, revision: commit, ...(server && repository && { source: `${server}/${repository}` }) }
@@ -49,7 +49,7 @@ export async function writeImages({ version, commit, image, target, scratch }: R
   }
 }
 
-/** The chart gets the image of this release as its default. */
+/** Packages the Helm chart, with this release's image as its default. */
 export async function writeChart({ version, image, target, scratch }: Release): Promise<void> {
   const chart = join(scratch, 'chart')
   cpSync(join(ROOT, 'deploy/helm'), chart, { recursive: true })
@@ -57,11 +57,11 @@ export async function writeChart({ version, image, target, scratch }: Release): 
   values.setIn(['image', 'repository'], image)
   writeFileSync(join(chart, 'values.yaml'), values.toString())
   await run('helm', 'package', chart, '--destination', scratch)
-  // Helm gives its archive the same name as npm does.
+  // Add a prefix, because Helm's archive has the same name as the npm tarball.
   cpSync(join(scratch, `millrace-${version}.tgz`), join(target, `chart-millrace-${version}.tgz`))
 }
 
-/** The SBOM has the libraries that any published package contains or depends on, in the versions of the lockfile. */
+/** Writes the SBOM: every library that a published package bundles or depends on, at its lockfile version. */
 export async function writeSbom({ version, target, scratch }: Release): Promise<void> {
   const published = [...workspacePackages(ROOT).values()].filter(({ manifest }) => manifest.private !== true)
   const names = ['millrace', '@millrace/cli', ...published.map(({ manifest }) => manifest.name)]

@@ -13,7 +13,9 @@ export function commitStamp(root: string): Plugin {
   }
 }
 
-/** The variable SOURCE_COMMIT is for sources that do not know their commit, such as the context of an image. */
+/**
+ * Returns the commit being built. SOURCE_COMMIT supplies it where it cannot be detected, as in a Docker build context.
+ */
 async function findCommit(root: string): Promise<string> {
   const finder = pathToFileURL(join(root, 'packages/cli/src/source-commit.js')).href
   const commit = ((await import(finder)) as { findSourceCommit(): string }).findSourceCommit()

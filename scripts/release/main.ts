@@ -11,7 +11,7 @@ import { findStaleCopies } from './version-copies.ts'
 
 interface Part {
   readonly write: (release: Release) => Promise<void>
-  /** This command succeeds if the machine can make the part. */
+  /** A command that succeeds if this machine can build the artifact. */
   readonly probe?: readonly [string, ...string[]]
 }
 
@@ -48,7 +48,7 @@ async function selectParts(): Promise<readonly [string, Part][]> {
   return parts
 }
 
-/** Returns the commit, after it has checked that the commit and the version describe the files of the checkout. */
+/** Checks that the working tree matches its commit and version, and returns the commit. */
 async function checkSources(): Promise<string> {
   if (!existsSync(join(ROOT, '.git'))) refuse('These sources have no repository. Make the release in a clone.')
   const changes = values['allow-dirty'] ? '' : await run('git', 'status', '--short')

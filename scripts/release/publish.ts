@@ -45,7 +45,7 @@ function npm(...args: readonly string[]): SpawnSyncReturns<string> {
   return spawnSync('npm', [...args, ...options], { encoding: 'utf8' })
 }
 
-/** Returns false if the registry already has exactly this tarball. */
+/** Publishes a tarball. Returns false if the registry already has an identical one. */
 function publish({ name, version, path }: Tarball): boolean {
   const tag = version.includes('-') ? 'next' : 'latest'
   const provenance = values.provenance ? ['--provenance'] : []
@@ -58,7 +58,7 @@ function publish({ name, version, path }: Tarball): boolean {
   return process.exit(1)
 }
 
-// npm would replace an invalid URL with its default registry.
+// Validate the URL, because npm would silently fall back to its default registry.
 if (positionals.length !== 1 || !/^https?:$/.test(URL.parse(values.registry ?? '')?.protocol ?? '')) refuse(USAGE)
 const directory = resolve(...positionals)
 const files = globSync('millrace-*.tgz', { cwd: directory }).toSorted()

@@ -1,4 +1,4 @@
-// The root's package.json has the version. A few files need it as a literal, and get a copy.
+// The root package.json defines the version. This module keeps the literal copies in other files in sync.
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { readManifest, workspacePackages } from '../workspace.ts'

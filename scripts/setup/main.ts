@@ -1,9 +1,11 @@
-// `npm run setup` installs what some tests need beside Node. Each part is a script in this directory.
+// `npm run setup` installs the external tools that some tests need. Each part is a script in this directory.
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { parseOptions, refuse } from '../tests/options.ts'
 
-/** The exit code of a script whose part cannot be installed on this machine. Its last line says why. */
+/**
+ * The exit code with which a setup script reports that it cannot run on this machine. Its last output line says why.
+ */
 const UNAVAILABLE = 3
 
 const PARTS: Readonly<Record<string, string>> = {

@@ -6,7 +6,7 @@ import { ROOT, workspacePackages } from '../workspace.ts'
 
 export interface Check {
   readonly name: string
-  /** The arguments of Node for each command, which run one after the other. */
+  /** The Node arguments of each command. The commands run sequentially. */
   readonly commands: readonly (readonly string[])[]
 }
 
@@ -14,13 +14,16 @@ export interface CheckResult {
   readonly name: string
   readonly passed: boolean
   readonly seconds: number
-  /** What the commands that failed have printed. */
+  /** The output of the failed commands. */
   readonly output: string
 }
 
 const OXLINT = ['node_modules/oxlint/bin/oxlint', '--deny-warnings']
 
-/** The next run checks only what has changed. One checker needs the least CPU time, and tests use the other cores. */
+/**
+ * Returns the arguments for an incremental type check. A single checker uses the least CPU and leaves the other cores
+ * to the tests.
+ */
 function tsc(project: string): readonly string[] {
   const remembered = join('.cache', 'types', `${project.replaceAll('/', '-')}.tsbuildinfo`)
   return [
@@ -35,13 +38,15 @@ function tsc(project: string): readonly string[] {
   ]
 }
 
-/** Pure packages have a configuration of their own, without Node's types, and so has the console's code for browsers. */
+/**
+ * The projects with a separate tsconfig: the pure packages, which exclude Node's types, and the console's browser code.
+ */
 const OWN_PROJECTS = Array.from(
   workspacePackages(ROOT).values(),
   ({ directory }) => `${directory}/tsconfig.json`,
 ).filter((path) => existsSync(join(ROOT, path)))
 
-/** Part of `npm test`. */
+/** The checks that `npm test` runs. */
 export const QUICK_CHECKS: readonly Check[] = [
   { name: 'format', commands: [['node_modules/oxfmt/bin/oxfmt', '--check', '.']] },
   { name: 'lint', commands: [OXLINT] },
@@ -56,7 +61,10 @@ export const SIMULATION: Check = {
   commands: [['packages/verify/sim/src/cli.ts', '--first', '17', '--seeds', '3', '--jobs', '1']],
 }
 
-/** `npm run lint`. Each of them infers the types of all files, tests included, which takes as long as all fast tests. */
+/**
+ * The checks of `npm run lint`. Each infers the types of all files, including tests, and takes as long as the whole
+ * fast suite.
+ */
 export const TYPE_AWARE_CHECKS: readonly Check[] = [
   { name: 'types of tests', commands: [tsc('tsconfig.json')] },
   { name: 'type-aware lint', commands: [[...OXLINT, '--type-aware']] },
@@ -66,7 +74,7 @@ export const TYPE_AWARE_CHECKS: readonly Check[] = [
 /** `npm run typecheck` checks all files, tests included. */
 export const ALL_TYPES: Check = { name: 'types', commands: ['tsconfig.json', ...OWN_PROJECTS].map(tsc) }
 
-/** Runs every command of a check, also after one has failed. */
+/** Runs every command of a check, even after one has failed. */
 export async function runCheck({ name, commands }: Check): Promise<CheckResult> {
   const started = performance.now()
   const failures: string[] = []

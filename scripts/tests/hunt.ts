@@ -80,7 +80,7 @@ function signalGroup(pid: number | undefined, signal: NodeJS.Signals): void {
   try {
     if (pid !== undefined) process.kill(process.platform === 'win32' ? pid : -pid, signal)
   } catch {
-    // It has exited already.
+    // The process has already exited.
   }
 }
 

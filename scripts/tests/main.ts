@@ -1,4 +1,4 @@
-// `npm test`. The checks run beside the tests, and every step runs even if another one has failed.
+// Implements `npm test`. The checks run in parallel with the tests, and a failed step does not stop the others.
 import { appendFileSync, existsSync } from 'node:fs'
 import { join, relative, resolve } from 'node:path'
 import { SUITES } from '../../vitest.config.ts'
@@ -16,7 +16,9 @@ import {
 import { StatusLine } from './status-line.ts'
 import { type FileResult, runSuites, type SuitesResult } from './suites.ts'
 
-/** For `npm test` on two quiet cores. Exceeding it is a warning, because a busy machine must not fail a run. */
+/**
+ * The time budget of `npm test` on two idle cores. Exceeding it only warns, so that a busy machine does not fail a run.
+ */
 const BUDGET_SECONDS = 120
 const SLOWEST_FILES = 10
 
@@ -137,7 +139,7 @@ async function runTests(): Promise<SuitesResult | null> {
 
 async function printSkipped(files: readonly FileResult[]): Promise<void> {
   const skipping = files.filter(({ skipped }) => skipped > 0)
-  // Fast tests need nothing beside Node, so they are skipped only where they do not apply.
+  // Do not report skipped fast tests. They need only Node, so a skip never means that a tool is missing.
   if (skipping.length === 0 || suites.every((suite) => suite === 'fast')) return
   for (const { path, skipped } of skipping) print(`  ${skipped} skipped in ${path}`)
   const { unmetRequirements } = await import('./requirements.ts')
@@ -170,5 +172,5 @@ print(failed.length === 0 ? `All passed in ${seconds.toFixed(0)} s.` : `Failed: 
 const json = values.json
   ? `${JSON.stringify({ passed: failed.length === 0, seconds, checks: checked, tests: tested })}\n`
   : ''
-// A test that has left a handle in Vitest must not keep the process alive.
+// Exit explicitly, because a handle leaked by a test would keep the process alive.
 process.stdout.write(json, () => process.exit(failed.length === 0 ? 0 : 1))

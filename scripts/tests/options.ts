@@ -15,7 +15,7 @@ export function parseOptions<const T extends ParseArgsOptionsConfig>(usage: stri
   }
 }
 
-/** The value of an option that must be a number above 0. */
+/** Parses an option that must be a positive number. */
 export function positive(name: string, text: string): number {
   return Number(text) > 0 ? Number(text) : refuse(`--${name} must be a number above 0, not "${text}".`)
 }

@@ -1,4 +1,5 @@
-// What some tests need beside Node. Each test decides by itself whether it is skipped; this list explains it to the user.
+// The external tools that some tests need. This list only explains skips to the user; each test decides whether to
+// skip.
 import { spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
@@ -89,7 +90,7 @@ const REQUIREMENTS: readonly Requirement[] = [
   },
 ]
 
-/** Returns a line for each thing that tests of these suites need and this machine lacks. */
+/** Returns a message for each requirement of these suites that this machine does not meet. */
 export function unmetRequirements(suites: readonly string[]): readonly string[] {
   return REQUIREMENTS.filter((one) => one.suites.some((suite) => suites.includes(suite)) && !one.isMet()).map(
     ({ name, fix }) => `Tests with ${name} are skipped on this machine. To run them: ${fix}`,

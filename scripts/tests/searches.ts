@@ -1,25 +1,28 @@
-// What `npm run hunt` can run.
+// The bug searches that `npm run hunt` can run.
 import { existsSync, globSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { SCENARIO_NAMES } from '../../packages/verify/sim/src/run/scenarios/scenarios.ts'
 import { HAS_SERVERS, WITHOUT_SERVERS } from '../../packages/verify/test-servers/src/index.ts'
 import { owningPackage, ROOT } from '../workspace.ts'
 
-/** Random tests run this multiple of the cases that they run in CI. */
+/** The factor by which random tests run more cases than in CI. */
 const DEPTH = process.env['MILLRACE_DEPTH'] ?? '6'
 
 export interface Search {
   readonly name: string
-  /** The parts that select it. */
+  /** The names that select this search on the command line. */
   readonly parts: readonly string[]
-  /** The arguments of Node. */
+  /** Returns the Node arguments that run the search. */
   readonly args: (seconds: number) => readonly string[]
   readonly env?: Readonly<Record<string, string>>
-  /** How long it runs in a round. Without this it is stopped when its time is up, so it must end at its first failure. */
+  /**
+   * How long the search runs per round. If unset, it is killed when its time is up, so it must exit on its first
+   * failure.
+   */
   readonly seconds?: number
-  /** It plants bugs and has fixed seeds, so a second run finds nothing new. */
+  /** Set if the search uses planted bugs and fixed seeds, so that running it again finds nothing new. */
   readonly isPlanted?: true
-  /** Why it cannot run on this machine, and how to change that. */
+  /** Why the search cannot run on this machine, and how to fix that. */
   readonly unavailable?: string | undefined
 }
 
@@ -28,7 +31,7 @@ const VITEST = ['node_modules/vitest/vitest.mjs', 'run', '--reporter', 'dot', '-
 const SIMULATED = 'sim raft metadata replication groups transactions storage controller broker kafka-api'.split(' ')
 const DRAWS_CASES = /inject\('depth'\)|MILLRACE_SEED|MILLRACE_DEPTH|from 'fast-check'/
 
-/** Whether a test file, or a fixture that it imports, follows the depth or the seed. */
+/** Whether a test file, or a fixture that it imports, uses the random seed or the search depth. */
 function isRandom(path: string): boolean {
   const text = readFileSync(join(ROOT, path), 'utf8')
   const imported = Array.from(text.matchAll(/from '(\.[^']+)'/g), ([, file = '']) => join(ROOT, dirname(path), file))
@@ -53,21 +56,24 @@ const SECURED_FILES = TEST_FILES.filter(
   return /^packages\/(cli|sdk|connect|services)\//.test(directories) ? [{ path, part: owningPackage(path) }] : []
 })
 
-/** The round trips of connectors span packages, and are also a part of their own. So are the queries that PostgreSQL judges, and the random DDL. */
+/**
+ * Returns the names that select a random test file: its package, plus an extra name for connector round trips, SQL
+ * comparisons with PostgreSQL and random DDL.
+ */
 function randomParts(path: string): readonly string[] {
   if (path.endsWith('postgres-queries.test.ts')) return [owningPackage(path), 'sql']
   if (/connect.*random-(?:ddl|migrations)/.test(path)) return [owningPackage(path), `${owningPackage(path)}-ddl`]
   return /connect.*round-trips/.test(path) ? [owningPackage(path), 'round-trips'] : [owningPackage(path)]
 }
 
-/** Returns the searches of one round for these parts, or for all if there is none. */
+/** Returns one round of the searches selected by `parts`, or of all searches if it is empty. */
 export function searchesFor(parts: readonly string[], seed: number): readonly Search[] {
   const isChosen = (...names: readonly string[]): boolean =>
     parts.length === 0 || names.some((name) => parts.includes(name))
   const random = RANDOM_FILES.filter((path) => isChosen(...randomParts(path)))
   const planted = PLANTED_FILES.filter((path) => isChosen(owningPackage(path), 'planted'))
   const secured = SECURED_FILES.filter(({ part }) => isChosen(part, 'secured'))
-  // In another order each time, so that short hunts do not all run the same files.
+  // Shuffle the files, so that short hunts do not all run the same ones.
   const shuffled = [...VITEST, '--sequence.shuffle.files', `--sequence.seed=${seed}`]
   const securedTests: Search = {
     name: `tests with MILLRACE_TEST_SECURED=1 MILLRACE_SEED=${seed}`,

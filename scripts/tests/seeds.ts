@@ -1,4 +1,5 @@
-// `npm run sim:ci`: the simulator's fixed seeds. All runs share two processes, because each process compiles the simulator anew.
+// `npm run sim:ci` runs the simulator's fixed seeds. All runs share two processes, because each new process has to
+// compile the simulator again.
 import { pathToFileURL } from 'node:url'
 import { bundled } from '../../packages/cli/test/bundle.ts'
 import { WorkerPool } from '../../packages/verify/sim/src/run/seeds/jobs.ts'
@@ -28,12 +29,13 @@ const RUNS: readonly (Omit<ManyOptions, 'seconds'> & { readonly first: number })
   { scenario: 'schedules', first: 1, count: 10 },
 ]
 
-// Calls between the modules of a bundle are cheaper. The first run compares the bundle's digests with golden.json, which the sources wrote.
+// Bundle the simulator to make cross-module calls cheaper. The first run verifies the bundle against golden.json, which
+// was generated from the unbundled sources.
 const worker = await bundled(ROOT, 'packages/verify/sim/src/run/seeds/worker.ts')
 using pool = new WorkerPool(2, pathToFileURL(worker))
 const results: string[] = []
 for (const whole of RUNS) {
-  // A sample cannot reach every rare path.
+  // Disable the rare-path check for a sample, which cannot reach them all.
   const run = values.sample ? { ...whole, count: Math.ceil(whole.count / 10), probes: false } : whole
   const name = `seeds ${run.first} to ${run.first + run.count - 1} of ${run.scenario ?? 'random plans'}`
   process.stdout.write(`\nRunning ${name}\n`)

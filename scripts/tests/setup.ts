@@ -10,5 +10,5 @@ configureGlobal({ ...readConfigureGlobal(), seed: Number(process.env['MILLRACE_S
 DEFAULTS.timeoutMs = 240_000
 DEFAULTS.readyMs = 240_000
 
-// The worker goes on with another file.
+// Restore the environment, because the worker is reused for the next test file.
 afterAll(() => void vi.unstubAllEnvs())

@@ -3,9 +3,11 @@ import { Writable } from 'node:stream'
 const TERMINAL_INTERVAL_MS = 500
 const LOG_INTERVAL_MS = 30_000
 
-/** Shows what is running: in a terminal on one line that is rewritten, in a log on a new line at growing intervals. */
+/**
+ * Shows what is running. A terminal gets one line that is updated in place; a log gets new lines at growing intervals.
+ */
 export class StatusLine implements Disposable {
-  /** Text that is written here does not mix with the status. */
+  /** A stream for other output, which keeps it from mixing with the status line. */
   readonly output: Writable
   private readonly stream: NodeJS.WriteStream
   private readonly started = performance.now()
@@ -25,7 +27,7 @@ export class StatusLine implements Disposable {
     })
   }
 
-  /** Sets what a lane is doing; null when it has ended. */
+  /** Sets the status text of one concurrent activity, or removes it if `text` is null. */
   set(lane: string, text: string | null): void {
     if (text === null) this.running.delete(lane)
     else this.running.set(lane, text)

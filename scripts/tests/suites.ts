@@ -16,7 +16,7 @@ export interface FileResult {
   readonly path: string
   readonly seconds: number
   readonly passed: number
-  /** A file that cannot be loaded, or whose hook fails, counts as one failed test at least. */
+  /** The number of failed tests. It is at least 1 if the file cannot be loaded or a hook fails. */
   readonly failed: number
   readonly skipped: number
 }
@@ -37,13 +37,13 @@ export interface SuitesResult {
 
 export interface SuitesOptions {
   readonly suites: readonly string[]
-  /** Only files with one of these texts in their paths run; all if there is none. */
+  /** Only files whose path contains one of these strings run. An empty list runs all files. */
   readonly filters: readonly string[]
   /** Only tests whose names match this regular expression run. */
   readonly namePattern: string | undefined
   readonly workers: number | undefined
   readonly coverage: boolean
-  /** Where Vitest writes. */
+  /** The stream for Vitest's output. */
   readonly output: Writable
   readonly progress: (text: string) => void
 }
@@ -96,7 +96,7 @@ export async function runSuites(options: SuitesOptions): Promise<SuitesResult> {
     options.output.write(`No test that matches "${options.namePattern}" has run. Check the value of --name.\n`)
     passed = false
   }
-  // Vitest sets the exit code for errors that no reporter receives.
+  // Also check the exit code, which Vitest sets for errors that no reporter receives.
   return { passed: passed && !process.exitCode, seconds: (performance.now() - started) / 1000, files, coverage }
 }
 

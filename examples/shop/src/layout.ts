@@ -16,5 +16,5 @@ export type Service = 'checkout' | 'customers' | 'revenue' | 'reports' | 'billin
 /** The services that run all the time, each as a process. */
 export const SERVICE_NAMES: readonly Service[] = ['checkout', 'customers', 'revenue', 'reports', 'billing', 'emails']
 
-/** Runs on demand. */
+/** The support tool, which runs on demand instead of as a permanent process. */
 export const SUPPORT = applications.find(({ user }) => user === 'support') as Application

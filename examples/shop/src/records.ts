@@ -35,7 +35,7 @@ export interface Email {
   readonly orderId: string
   readonly customerId: string
   readonly subject: string
-  /** In milliseconds since the Unix epoch. */
+  /** The time of the invoice, in milliseconds since the Unix epoch. */
   readonly invoicedAt: number
 }
 

@@ -19,25 +19,25 @@ import { type Facts, judge, type Verdict } from './verdict/judge.ts'
 import { Ledger } from './verdict/ledger.ts'
 
 export interface ShopOptions {
-  /** Receives the ledger, the state of streams, and `SERVICE.properties` and `SERVICE.log` of each service. */
+  /** The directory for the ledger, the streams state, and each service's properties and log files. */
   readonly directory: string
-  /** The properties file of an administrator. It is read at each use. The cluster needs tiered storage. */
+  /** The administrator's properties file, which is re-read on each use. The cluster must have tiered storage. */
   readonly adminConfig: string
-  /** One URL, or several that are separated by commas. */
+  /** The schema registry URLs, separated by commas. */
   readonly registryUrl: string
-  /** A PostgreSQL server. The shop creates a database on it, and `close` drops that. */
+  /** The URL of a PostgreSQL server. The shop creates a database on it, which `close` drops. */
   readonly databaseUrl: string
   readonly ordersPerSecond: number
-  /** A copy of this directory from which the services are started, to deploy changed ones. */
+  /** Starts the services from a copy of this source directory, so that modified services can be deployed. */
   readonly sources?: string
 }
 
 export interface VerdictOptions {
   /** How long the services may take to finish their work. Default two minutes. */
   readonly timeoutMs?: number
-  /** Adjusts the evidence, for example to write off what a failover is known to lose. */
+  /** Adjusts the collected facts before they are judged, for example to ignore the expected losses of a failover. */
   readonly amend?: (facts: Facts) => Facts
-  /** Called about once a second with what is not right yet. */
+  /** Called about once a second with the problems that remain. */
   readonly onWaiting?: (problems: readonly string[]) => void
 }
 
@@ -120,7 +120,7 @@ export class Shop {
       for (;;) {
         let verdict = await this.#judge(amend)
         await sleep(1000)
-        // Totals that are too high pass through the right value on their way, so a clean verdict must hold twice.
+        // A total that ends up too high is briefly correct while it grows, so check twice before reporting success.
         if (verdict.problems.length === 0) verdict = await this.#judge(amend)
         if (verdict.problems.length === 0 || Date.now() > deadline) return verdict
         onWaiting?.(verdict.problems)

@@ -23,7 +23,7 @@ const PROGRESS_INTERVAL_MS = 5_000
 
 const options = readOptions()
 const stopping = new AbortController()
-/** What has been started, in the order in which it must be closed. */
+/** The running components, in the order in which they must be closed. */
 const started: { close(): Promise<void> }[] = []
 
 function readOptions() {
@@ -74,7 +74,7 @@ Press Ctrl-C for the verdict.`
   print('ready', text, { consoleUrl, username, password, adminConfig, directory })
 }
 
-/** Resolves when the time is over, or at Ctrl-C. */
+/** Shows progress until the run's time is up or the user presses Ctrl-C. */
 async function showProgress(shop: Shop): Promise<void> {
   let end = Infinity
   let nextReport = Date.now() + PROGRESS_INTERVAL_MS

@@ -18,7 +18,7 @@ export interface Login {
   readonly password: string
 }
 
-/** The text of a properties file with the addresses and the CA of the administrator's, and another login. */
+/** Returns the text of a client properties file: the administrator's addresses and CA, with the given login. */
 export function clientProperties(adminConfig: string, registryUrl: string, { user, password }: Login): string {
   const cluster = readFileSync(adminConfig, 'utf8').replaceAll(LOGIN_SETTINGS, '').replaceAll(/^#.*$/gm, '').trim()
   return `${cluster}

@@ -7,7 +7,7 @@ import { freePort, untilReady } from './network.ts'
 import { MILLRACE, Program } from './program.ts'
 
 const NODES = [0, 1, 2]
-/** Distances from the client port of a node, as `millrace security init` chooses them. */
+/** Each port's offset from the node's client port, as `millrace security init` chooses them. */
 const PORTS = { clients: 0, registry: 100, console: 200, peers: 10_000, metrics: 20_000 }
 
 export interface Cluster {

@@ -6,7 +6,7 @@ import type { Program } from './program.ts'
 
 const START_TIMEOUT_MS = 180_000
 
-/** A port P for which P + offset is free, for each offset. All are below the range from which systems pick the ports of clients. */
+/** Finds a port P such that P + offset is free for every offset. All of them are below the ephemeral port range. */
 export async function freePort(offsets: readonly number[] = [0]): Promise<number> {
   for (let attempt = 0; attempt < 100; attempt++) {
     const port = randomInt(10_000, 32_000 - Math.max(...offsets))
@@ -23,7 +23,10 @@ function isFree(port: number): Promise<boolean> {
   })
 }
 
-/** Repeats `probe` until it resolves. Rejects with the end of the program's output if the program exits or takes three minutes. */
+/**
+ * Retries `probe` until it resolves. If the program exits or three minutes pass, rejects with the program's last
+ * output.
+ */
 export async function untilReady(name: string, program: Program, probe: () => Promise<unknown>): Promise<void> {
   const deadline = Date.now() + START_TIMEOUT_MS
   for (;;) {

@@ -1,4 +1,4 @@
-// Child processes: their logs, their restarts and their end.
+// Runs child processes: logs their output, restarts them and stops them.
 import { type ChildProcess, spawn, type SpawnOptions } from 'node:child_process'
 import { appendFileSync, closeSync, existsSync, openSync, readFileSync } from 'node:fs'
 import { findPackageJSON } from 'node:module'
@@ -14,9 +14,9 @@ export const MILLRACE = join(dirname(manifest), bin.millrace)
 
 export interface ProgramOptions extends Pick<SpawnOptions, 'cwd' | 'env' | 'uid' | 'gid'> {
   readonly command: readonly [string, ...string[]]
-  /** The file that receives its output. */
+  /** The file that receives the program's output. */
   readonly log: string
-  /** The signal that ends it at once, with its own children. */
+  /** The signal that immediately terminates the program and its children. */
   readonly killSignal?: NodeJS.Signals
 }
 
@@ -35,12 +35,12 @@ export class Program {
     return this.#child !== null
   }
 
-  /** What all of its runs have printed. */
+  /** The program's output, across all restarts. */
   get output(): string {
     return existsSync(this.#options.log) ? readFileSync(this.#options.log, 'utf8') : ''
   }
 
-  /** Whether it is running, or waits for its restart. */
+  /** Whether the program is running or waiting to be restarted. */
   get isStarted(): boolean {
     return this.#isWanted
   }
@@ -56,7 +56,8 @@ export class Program {
       ...options
     } = this.#options
     const output = openSync(log, 'a')
-    // In its own process group, it does not get the terminal's Ctrl-C, and can finish its work for the verdict.
+    // A separate process group shields the child from the terminal's Ctrl-C, so it can finish its work before the
+    // results are checked.
     const child = spawn(file, args, {
       ...options,
       env: { ...process.env, ...options.env },
@@ -75,7 +76,7 @@ export class Program {
     })
   }
 
-  /** Resolves when it has exited. A process that ignores the signal is killed after 20 s. */
+  /** Stops the process and waits for it to exit. If it ignores the signal, it is killed after 20 s. */
   async stop(signal: NodeJS.Signals = 'SIGTERM'): Promise<void> {
     this.#isWanted = false
     clearTimeout(this.#restart)
@@ -88,12 +89,15 @@ export class Program {
   }
 }
 
-/** A shell waits for a line that says that the child has exited. If its input ends without one, this process has died. */
+/**
+ * Starts a watchdog shell that kills the child if this process dies. We send the shell a line when the child exits, so
+ * if its input closes without a line, this process has died.
+ */
 function killWithThisProcess(child: ChildProcess, signal: NodeJS.Signals): void {
   if (process.platform === 'win32' || child.pid === undefined) return
   const script = `read -r _ || kill -s ${signal.replace('SIG', '')} ${child.pid}`
   const watchdog = spawn('/bin/sh', ['-c', script], { detached: true, stdio: ['pipe', 'ignore', 'ignore'] })
-  // The write fails if somebody has killed the shell, which then needs no line.
+  // The write fails if the watchdog shell was killed, which is harmless.
   watchdog.stdin.on('error', () => undefined)
   child.once('exit', () => watchdog.stdin.end('\n'))
 }

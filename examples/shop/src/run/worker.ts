@@ -1,7 +1,7 @@
 // A Connect worker that runs one connector, so that each connector has its own user.
 import { setTimeout as sleep } from 'node:timers/promises'
 
-/** The settings of a worker besides its connection. */
+/** Returns the worker's settings, except for the connection settings. */
 export function workerProperties(group: string, port: number): string {
   return `group.id=${group}
 config.storage.topic=${group}-configs
@@ -26,7 +26,7 @@ export interface Connector {
   readonly port: number
 }
 
-/** Creates the connector as soon as its worker accepts it, unless the cluster has it already. Reports each new rejection. */
+/** Creates the connector unless it exists, retrying until the worker accepts it. Reports each new error. */
 export async function ensureConnector(
   { name, config, port }: Connector,
   signal: AbortSignal,

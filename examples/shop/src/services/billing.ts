@@ -20,7 +20,7 @@ function bill({ id: orderId, customerId, cents }: Order) {
   return [
     { topic: 'invoices', key: orderId, value: { orderId, cents } },
     { topic: 'emails', key: orderId, value: { orderId, customerId, subject, invoicedAt } },
-    // It waits in the cluster, where a payment can cancel it by its ID.
+    // The reminder waits in the cluster, where a payment can cancel it by its schedule ID.
     { ...reminder, deliverAfter: PAYMENT_TERM_MS, scheduleId: orderId },
   ]
 }
@@ -28,7 +28,7 @@ function bill({ id: orderId, customerId, cents }: Order) {
 await consumer.runInTransactions(producer, (orders, transaction) => {
   for (const order of orders) {
     const records = order.value === null ? [] : bill(order.value)
-    // Each order of the batch continues its own trace. The commit waits for the records, so the next batch need not.
+    // Each order continues its own trace. There is no need to await the send, because the commit waits for it.
     client.trace(order, () => void transaction.sendAll(records), { group: 'billing' })
   }
 })

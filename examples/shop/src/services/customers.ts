@@ -12,7 +12,8 @@ export function customersConnector(database: URL): Record<string, string> {
     'slot.name': name,
     'table.include.list': 'public.customers',
     'topic.prefix': 'shop',
-    // After a restore or a failover, PostgreSQL has released changes that the cluster has lost. Read the table again then, instead of stopping.
+    // After a restore or failover, the cluster may have lost changes that PostgreSQL no longer retains. In that case,
+    // take a new snapshot instead of stopping.
     'snapshot.mode': 'when_needed',
     // Write the row instead of the change event, and to `customers` instead of `shop.public.customers`.
     transforms: 'row,route',

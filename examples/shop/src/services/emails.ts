@@ -18,11 +18,12 @@ async function pay({ orderId, invoicedAt }: Email): Promise<void> {
 const options = { concurrency: 10, retry: { attempts: 3, delayMs: 100 }, deadLetter: 'emails.dead' }
 await queue.run(options, async ({ value: email, headers }, { attempt }) => {
   if (email === null) return
-  // In place of a mail server: one e-mail in 16 needs a retry, and another one fails until it is sent back.
+  // Simulates a mail server: 1 in 16 e-mails needs a retry, and another 1 in 16 fails until it is sent back from the
+  // dead letter topic.
   const wasSentBack = headers.some(({ key }) => key === 'millrace-sent-back')
   if (email.orderId.endsWith('1') && attempt === 1) throw new Error('the mail server is busy')
   if (email.orderId.endsWith('0') && !wasSentBack) throw new Error('the mailbox is full')
-  // In place of the customers: half of them pay as soon as they get the invoice.
+  // Simulates the customers: half of them pay as soon as they receive the invoice.
   if (email.orderId < '8') await pay(email)
   ledger.recordEmail(email.orderId)
 })

@@ -4,7 +4,7 @@ import { count, streams, sum } from '@millrace/streams'
 import { type Customer, ORDER_V1, type Reminder, startOfHour } from '../records.ts'
 import { client, registry, variable } from './environment.ts'
 
-/** A real shop would wait for days. */
+/** The delay before a reminder is sent. A real shop would wait for days. */
 const REMINDER_DELAY_MS = 3_000
 
 interface Sale {
@@ -28,7 +28,8 @@ const byCustomer = sales
   .repartition('by-customer', { partitions: 2 })
 
 byCustomer
-  // A first order usually arrives before its customer. A table join would drop it, so it waits in the state instead.
+  // A customer's first order usually arrives before the customer record. A table join would drop the order, so we
+  // buffer it in the state instead.
   .process('with-country', {
     state: { country: json<string>(), waiting: json<Sale[]>() },
     *onRecord(record, { state }) {
@@ -44,7 +45,7 @@ byCustomer
       }
     },
   })
-  // The hour is part of the key. Unlike a window, it never closes, so an order counts however late it is.
+  // Key by hour instead of using a window. A window would close, and late orders must still count.
   .keyBy(({ hour, country }) => ({ hour, country }), { key: json<{ hour: string; country: string }>() })
   .aggregate('hourly', { orders: count(), cents: sum((sale) => sale.cents) })
   .to('revenue')

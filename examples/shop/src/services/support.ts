@@ -2,7 +2,10 @@
 import { connectionOptions, createClient } from '@millrace/client'
 import * as openTelemetry from '@opentelemetry/api'
 
-/** Resolves with the number of e-mails. It is safe to repeat: the cluster records which dead letters were sent back. */
+/**
+ * Sends the failed e-mails back to their queue and returns their count. It is safe to repeat, because the cluster
+ * records which dead letters were sent back.
+ */
 export async function sendBack(propertiesFile: string): Promise<number> {
   const client = createClient({ ...(await connectionOptions(propertiesFile)), openTelemetry })
   try {

@@ -14,7 +14,7 @@ interface Entry<Value> {
 }
 
 export async function gatherFacts(client: Client, ledger: Ledger, databaseUrl: string): Promise<Facts> {
-  // Effects are read before their causes, so that nothing seems to have happened without one.
+  // Read effects before their causes. Otherwise a concurrent order could appear as an effect without a cause.
   const lag = { billing: await ordersLag(client, 'billing'), revenue: await ordersLag(client, 'revenue') }
   const emailsSent = ledger.emails()
   const revenue = await readRevenue(databaseUrl)

@@ -9,7 +9,7 @@ export interface RevenueRow {
   readonly cents: number
 }
 
-/** What the ledger, the topics and PostgreSQL say. The lists of order IDs have one entry for each occurrence. */
+/** The data collected from the ledger, the topics and PostgreSQL. The lists of order IDs keep duplicates. */
 export interface Facts {
   readonly orders: readonly LedgerOrder[]
   readonly invoices: readonly Invoice[]
@@ -27,14 +27,14 @@ export interface Facts {
 export interface Verdict {
   /** The number of acknowledged orders. */
   readonly orders: number
-  /** Empty if the run was correct. */
+  /** The problems found. Empty if the run was correct. */
   readonly problems: string[]
 }
 
 export function judge(facts: Facts): Verdict {
   const invoiced = new Set(facts.invoices.map(({ orderId }) => orderId))
   const acknowledged = facts.orders.filter(({ acknowledgement }) => acknowledgement !== null)
-  // An order with an unknown outcome may have been written. If it has an invoice, it must count everywhere, and otherwise nowhere.
+  // An unacknowledged order may still have been written. We treat it as placed if and only if it has an invoice.
   const placed = facts.orders.filter(({ id, acknowledgement }) => acknowledgement !== null || invoiced.has(id))
   const behind = Object.entries(facts.lag).filter(([, records]) => records > 0)
   const problems = [

@@ -1,4 +1,5 @@
-// The ledger: files outside the cluster that know every order, e-mail and payment. Writes are synchronous, so they survive `kill -9`.
+// The ledger records every order, e-mail and payment in files outside the cluster. Writes are synchronous, so they
+// survive `kill -9`.
 import { appendFileSync, existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Customer, type Order, startOfHour } from '../records.ts'
@@ -34,7 +35,7 @@ export class Ledger {
     this.#directory = directory
   }
 
-  /** Call it before the order is sent. */
+  /** Records an order. Must be called before the order is sent. */
   recordOrder({ id, placedAt, cents }: Order, { country }: Customer): void {
     this.#append('orders', { id, hour: startOfHour(placedAt), country, cents })
   }
@@ -77,7 +78,7 @@ export class Ledger {
   #read<Entry>(book: Book): Entry[] {
     const path = join(this.#directory, `${book}.jsonl`)
     if (!existsSync(path)) return []
-    // What follows the last newline is still being written.
+    // Drop the text after the last newline, because that line is still being written.
     const lines = readFileSync(path, 'utf8').split('\n').slice(0, -1)
     return lines.map((line) => JSON.parse(line) as Entry)
   }
