@@ -28,7 +28,7 @@ describe('a node with an aged log directory', () => {
     expect(startOf(phase).readBytes[`${HISTORY}-0`]).toBeGreaterThan(0)
   })
 
-  it('reads at most 16 MiB of each partition with rising timestamps that was being written at a kill', () => {
+  it('reads at most 16 MiB of each active partition after a kill, if its timestamps increase', () => {
     expect(bytesReadOfWritten(startOf('after a kill'))).toBeGreaterThan(0)
     expect(bytesReadOfWritten(startOf('after a kill'))).toBeLessThanOrEqual(16 * MIB)
   })

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { coordinatorFailover } from '../../src/bench/scale/groups.ts'
 
-test('the members of a killed coordinator keep their generation, and its heir loads only their groups', () => {
+test('members keep their generation after a coordinator is killed, and its successor loads only their groups', () => {
   const size = { groups: 200, members: 1000, commits: 2 }
   const all = coordinatorFailover({ ...size, brokers: 1 })
   const fifth = coordinatorFailover({ ...size, brokers: 5 })

@@ -61,7 +61,7 @@ const RESULTS: readonly Result[] = [
   }),
 ]
 
-test("the first table has multiples of Kafka's figures for each column, and the version before in the first", () => {
+test('the first table shows ratios to Kafka for each comparison, and the earlier version only for the first', () => {
   const text = tables(RESULTS)
   expect(text).toContain('| 3 nodes, plain | Millrace before | defaults: only Millrace syncs | both sync |')
   expect(text).toContain(
@@ -69,7 +69,7 @@ test("the first table has multiples of Kafka's figures for each column, and the 
   )
 })
 
-test('a rate that both keep is equal, and only the warm rounds of Kafka count', () => {
+test("a fixed rate that both systems sustain counts as equal, and only Kafka's warm rounds count", () => {
   expect(tables(RESULTS)).toContain('| zstd, 10,000 records/s | – | = / **1.50** / **4.00** | – |')
 })
 
@@ -85,7 +85,7 @@ async function ramp(system: SystemName, windows: Partial<Window>[]): Promise<Res
   return result(system, system === 'Kafka' ? 'page cache' : 'durable', { ramp: { rounds: [], steps } })
 }
 
-test('the ramp ends when two windows at one rate pass the limit, and has no result if Kafka was cold then', async () => {
+test('the ramp ends when two windows at one rate exceed the latency limit, and has no result if Kafka was cold', async () => {
   const results = [
     await ramp('Kafka', [COLD, { p99Ms: 20 }, ...Array.from({ length: 4 }, () => ({ ...COLD, p99Ms: 500 }))]),
     await ramp('Millrace', [{}, { p99Ms: 300 }, { p99Ms: 30 }, { p99Ms: 150 }, { p99Ms: 400 }]),
@@ -96,7 +96,7 @@ test('the ramp ends when two windows at one rate pass the limit, and has no resu
 | Highest rate within 100 ms |  | 250 |`)
 })
 
-test('only loads that are bound by bytes have long windows, and no warm JVM is killed before the last deployment', () => {
+test('only full-speed loads have long windows, and no warm JVM is killed before the last deployment', () => {
   const long = LOADS.filter((load) => windowSeconds(load, PLAN) === 20)
   expect(long.map(({ name }) => name)).toEqual(['bulk', 'large', 'lz4', 'bulk-beside-idle'])
   expect(splitByDeployment(PLAN, DEPLOYMENTS)).toMatchObject([
@@ -117,7 +117,7 @@ test('the other tables have medians, counts for each request, and a dash for wha
   expect(text).toContain('| Millrace | 600 | 1.5 | 170 |')
 })
 
-test('without Kafka there are no multiples', () => {
+test('without Kafka there are no ratios', () => {
   expect(tables(RESULTS.filter(({ system }) => system !== 'Kafka'))).not.toContain('multiples')
 })
 

@@ -4,7 +4,7 @@ import { planFaults } from '../../src/harness/cluster/fault-plan.ts'
 const OPTIONS = { seed: 7, durationMs: 600_000, workers: 3, brokers: 3, sessionMs: 6_000 }
 
 describe('the faults of a run', () => {
-  it('are the same for the same seed, and others for another', () => {
+  it('are the same for the same seed, and differ between seeds', () => {
     expect(planFaults(OPTIONS)).toEqual(planFaults(OPTIONS))
     expect(planFaults({ ...OPTIONS, seed: 8 })).not.toEqual(planFaults(OPTIONS))
   })

@@ -12,7 +12,7 @@ const CYCLES = 2
 const EXPIRY_MS = 600_000
 
 it.skipIf(!hasProc)(
-  'no folder, descriptor, group, producer or metric is left of things that came and went',
+  'deleted and expired resources leave no directory, descriptor, group, producer or metric behind',
   { timeout: 2 * EXPIRY_MS },
   async () => {
     await using cluster = await SoakCluster.start(NODES)

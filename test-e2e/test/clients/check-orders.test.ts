@@ -73,7 +73,7 @@ describe('the check of handled orders', () => {
     expect(verdict).toMatchObject({ ...GOOD, handledTooLate: ['a#1 at 0:1 by worker-2/1'] })
   })
 
-  it('has no order between customers', () => {
+  it('requires no ordering across customers', () => {
     const other = handling(0, 12, { customer: 'b', offset: 3, endedMs: 13 })
     const slow = handling(0, 10, { endedMs: 15 })
     expect(check([[other, slow, handling(1, 20), handling(2, 30)]])).toMatchObject(GOOD)

@@ -26,7 +26,7 @@ afterAll(async () => {
   await cluster?.stop()
 })
 
-it('a worker that stood still handles nothing that the group has committed meanwhile', async () => {
+it('a paused worker handles nothing that the group committed during the pause', async () => {
   await run.begin()
   await run.fail({ kind: 'pause', workers: [0], brokers: [], afterMs: 0, forMs: SESSION_MS + 3_000 })
   const outcome = await run.finish()

@@ -50,7 +50,7 @@ it('finds none between equal records that were written at different times', () =
   expect(differences([{ id: 1, time: 1 }], [{ id: 1, time: 2 }])).toEqual([])
 })
 
-it('finds the last digit of a large number', () => {
+it('detects a difference in the last digit of a large number', () => {
   expect(differences([{ id: 1, total: '9223372036854775807' }], [{ id: 1, total: '9223372036854775806' }])).toEqual([
     {
       path: 'value.payload.after.total',

@@ -63,7 +63,9 @@ describe.skipIf(!hasKafka)('on Apache Kafka', { concurrent: true, timeout: 300_0
     await cluster?.stop()
   })
 
-  it('members that stop keep the offset of a partition that was quiet for the whole retention', async ({ expect }) => {
+  it('stopped members keep the offset of a partition that was idle for the whole offset retention', async ({
+    expect,
+  }) => {
     const topic = 'quiet'
     const topics = [topic]
     const offsets = [{ topic, partition: 0, offset: 1 }]

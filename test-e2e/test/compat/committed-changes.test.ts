@@ -15,7 +15,7 @@ describe('the comparison of committed changes', () => {
     expect(judge(committed, [found(2), found(3), ...streamed(4)])).toEqual(GOOD)
   })
 
-  it('counts changes that come again from an earlier one on', () => {
+  it('counts replayed changes as repeats', () => {
     expect(judge(committed, streamed(1, 2, 3, 2, 3, 4))).toEqual({ ...GOOD, repeated: 2 })
   })
 

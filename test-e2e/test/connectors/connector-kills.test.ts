@@ -26,7 +26,7 @@ afterAll(async () => {
 })
 
 describe.skipIf(!HAS_SERVERS)('connectors in the midst of a snapshot, a stream of changes and an upload', () => {
-  it.each(KILLED)('write every change once and in order although this is killed: %s', async (part) => {
+  it.each(KILLED)('write every change once and in order when the %s is killed', async (part) => {
     const { changes, faults } = await series.kill(part)
     expect(faults).toEqual([])
     expect(changes).toBeGreaterThan(0)

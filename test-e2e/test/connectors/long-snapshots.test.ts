@@ -13,7 +13,7 @@ const SESSION_MS = 30_000
 const IDLE_LIMIT = '5s'
 const WAITING = "SELECT pid FROM pg_locks WHERE locktype = 'advisory' AND NOT granted"
 
-it.skipIf(!CAN_INSTALL)('a snapshot takes longer than PostgreSQL 18 allows programs and idle slots', async () => {
+it.skipIf(!CAN_INSTALL)("a snapshot outlasts PostgreSQL 18's timeouts for clients and idle slots", async () => {
   const directory = mkdtempSync(join(tmpdir(), 'long-snapshots-'))
   await using stack = new AsyncDisposableStack()
   stack.defer(() => rmSync(directory, { recursive: true }))

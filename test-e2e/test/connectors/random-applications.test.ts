@@ -18,7 +18,7 @@ const PLAN: Omit<Plan, 'database'> = {
 }
 
 it.skipIf(!HAS_SERVERS).each(DATABASES.flatMap((database) => SEEDS.map((seed) => [database, seed] as const)))(
-  'topics and a sink give the tables of a random application although the worker is killed: %s, seed %i',
+  "topics and sink match a random application's tables after the worker is killed: %s, seed %i",
   async (database, seed) => {
     await withStage({ ...PLAN, database }, async (stage) => {
       const round = await Round.begin(stage, [seed])

@@ -74,13 +74,13 @@ describe.skipIf(!HAS_SERVERS)('the verification of a sink', () => {
     expect(await findings(begin(sink))).toEqual(['changed {"id":1} body'])
   })
 
-  it('does not call a row surplus whose key the database has rounded', async () => {
+  it('does not report a row as surplus if the database rounded its key', async () => {
     await fixture.sql.query('CREATE TABLE readings (id timestamp(0) PRIMARY KEY)')
     const sink = await sinkOf('readings', ['{"id":"2024-02-12 10:11:12.7"}'], { 'insert.mode': 'insert' })
     expect(await findings(begin(sink))).toEqual([expect.stringContaining('id of the key has fewer digits')])
   })
 
-  it('does not call a row changed whose array the database has rounded', async () => {
+  it('does not report a row as changed if the database rounded its array', async () => {
     await fixture.sql.query('CREATE TABLE series (id int PRIMARY KEY, prices numeric(6, 2)[])')
     const many = Array.from({ length: 20 }, () => 1.005)
     const rows = [[1.005, 2], many, [1.5]].map((prices, id) => JSON.stringify({ id, prices }))
@@ -91,7 +91,7 @@ describe.skipIf(!HAS_SERVERS)('the verification of a sink', () => {
     expect((await findings(begin(sink))).slice(0, 2)).toEqual(['changed {"id":2} prices', ...caveats])
   })
 
-  it('does not call a row surplus whose record it has stored with another converter', async () => {
+  it('does not report a row as surplus if it was stored with another converter', async () => {
     await fixture.sql.query('CREATE TABLE older (id int PRIMARY KEY)')
     const sink = await sinkOf('older', ['{"id":1}'])
     expect(await findings(begin(sink))).toEqual([])
@@ -106,7 +106,7 @@ describe.skipIf(!HAS_SERVERS)('the verification of a sink', () => {
     ])
   })
 
-  it('knows that SQLite makes floats of decimals', async () => {
+  it('allows for SQLite storing decimals as floats', async () => {
     const file = join(directory, 'amounts.db')
     using database = new DatabaseSync(file, { timeout: 60_000 })
     database.exec('CREATE TABLE amounts (id int PRIMARY KEY, amount decimal(38, 18))')
@@ -118,7 +118,7 @@ describe.skipIf(!HAS_SERVERS)('the verification of a sink', () => {
     expect(await findings(begin(sink))).toEqual([0, 1, 2].map((id) => `changed {"id":${id}} amount`))
   })
 
-  describe('beside a repair of its topic', () => {
+  describe('while its topic is repaired', () => {
     /** Sets up a stale copy: a user was deleted and recreated, and the connector missed both changes. */
     async function staleCopy(table: string): Promise<{ readonly source: string; readonly sink: string }> {
       const publish = (what: string): string => `ALTER PUBLICATION ${table} SET (publish = '${what}')`
@@ -136,7 +136,7 @@ describe.skipIf(!HAS_SERVERS)('the verification of a sink', () => {
       return { source, sink }
     }
 
-    it('finds the surplus row removed before its successor comes, although the source restarts', async () => {
+    it('removes the surplus row before inserting its replacement, even if the source restarts', async () => {
       const { source, sink } = await staleCopy('members')
       await fixture.sql.query(`
         CREATE FUNCTION held() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pg_advisory_xact_lock(1); RETURN NEW; END';
@@ -176,7 +176,7 @@ describe.skipIf(!HAS_SERVERS)('the verification of a source', () => {
     expect(topics.map(({ name }) => name)).not.toContain(`${items}.${fixture.schema}.orders`)
   })
 
-  it('leaves out no record behind an open transaction, and none of it counts after an abort', async () => {
+  it('reads records after an open transaction, and ignores that transaction once it aborts', async () => {
     await fixture.sql.query('CREATE TABLE carts (id int PRIMARY KEY); INSERT INTO carts VALUES (1)')
     const [source, topic] = [await fixture.capture('carts', { 'database.server.id': '79' }), fixture.topicOf('carts')]
     const [written, ended] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
@@ -196,7 +196,7 @@ describe.skipIf(!HAS_SERVERS)('the verification of a source', () => {
     expect(await findings(waiting)).toEqual([])
   })
 
-  it('ends when its connector gets other settings', async () => {
+  it('stops when its connector is reconfigured', async () => {
     await fixture.sql.query('CREATE TABLE moved (id int AUTO_INCREMENT PRIMARY KEY)')
     const own = { 'database.server.id': '78' }
     const source = await fixture.capture('moved', own)

@@ -180,7 +180,7 @@ describe.skipIf(!HAS_SERVERS).each(DATABASES)('millrace connector verify with %s
     await deleteConnectors()
   })
 
-  it.runIf(name === 'mysql')('takes times and bytes in JSON for the same in the binlog and in a query', async () => {
+  it.runIf(name === 'mysql')('treats times and bytes in JSON as equal between the binlog and a query', async () => {
     await run('CREATE TABLE audit (id int PRIMARY KEY, entry json)')
     const source = await fixture.capture('audit')
     const times = "NOW(), CAST('2024-01-01 10:00:00.5' AS datetime(3)), CAST('-100:00:00' AS time), CURDATE()"
@@ -211,7 +211,7 @@ describe.skipIf(!HAS_SERVERS).each(DATABASES)('millrace connector verify with %s
     await deleteConnectors()
   })
 
-  it('reads all large rows of a sink, and names a topic of which retention has left nothing', async () => {
+  it('reads all large rows of a sink, and reports a topic that retention has emptied', async () => {
     const [full, emptied] = [`${name}_full`, `${name}_emptied`]
     for (const topic of [full, emptied]) {
       await run(`CREATE TABLE ${topic} (id int PRIMARY KEY, body ${isPostgres ? 'text' : 'longtext'})`)
@@ -259,7 +259,7 @@ describe.skipIf(!HAS_SERVERS).each(DATABASES)('millrace connector verify with %s
     })
     afterAll(deleteConnectors)
 
-    it('is not called different while its source repeats changes that it leaves out', async () => {
+    it('is not reported as different while it skips changes that its source replays', async () => {
       const topic = fixture.topicOf('users')
       const records = await recordsOf(topic)
       const again = records.map(({ key, value }) => ({ topic, key, value }))
@@ -288,7 +288,7 @@ describe.skipIf(!HAS_SERVERS).each(DATABASES)('millrace connector verify with %s
     })
   })
 
-  describe.runIf(isPostgres)('says what it cannot verify', () => {
+  describe.runIf(isPostgres)('the limits of verification', () => {
     let source: string
     beforeAll(async () => {
       await run(
@@ -299,7 +299,7 @@ describe.skipIf(!HAS_SERVERS).each(DATABASES)('millrace connector verify with %s
       source = await fixture.capture('notes')
     })
 
-    it('but takes a large value that an update lacks from the record before, also beside an open transaction', async () => {
+    it('takes an unchanged large value from the previous record, even while a transaction is open', async () => {
       await run('UPDATE notes SET price = 2.5')
       const other = await connect(name, fixture.server)
       await other.query('BEGIN; INSERT INTO notes VALUES (9)')
@@ -307,13 +307,13 @@ describe.skipIf(!HAS_SERVERS).each(DATABASES)('millrace connector verify with %s
       expect(findings(report)).toEqual([])
     })
 
-    it('a widened column without schemas, until a repair has read the rows again', async () => {
+    it('reports a widened column without schemas until a repair has reread the rows', async () => {
       await run('ALTER TABLE notes ALTER price TYPE numeric(9, 4)')
       expect(findings(await verified(source))).toEqual(['price may have been widened after the last record'])
       expect(findings(await verified(source, 'repair=true'))).toEqual([])
     })
 
-    it('the rows that a paused connector has not read, with exit code 3', async () => {
+    it('reports rows that a paused connector has not read, with exit code 3', async () => {
       await worker.ask('PUT', `/connectors/${source}/pause`)
       await expect
         .poll(() => worker.ask('GET', `/connectors/${source}/status`))
@@ -325,13 +325,13 @@ describe.skipIf(!HAS_SERVERS).each(DATABASES)('millrace connector verify with %s
       await worker.ask('PUT', `/connectors/${source}/resume`)
     })
 
-    it('rows whose records retention has deleted', async () => {
+    it('reports rows whose records were deleted by retention', async () => {
       expect(findings(await verified(source))).toEqual([])
       await fixture.client.admin.deleteRecords(fixture.topicOf('notes'), 0, -1)
       expect(findings(await verified(source))).toEqual(['the topic has no record, but its oldest records were deleted'])
     })
 
-    it('nothing when the caller goes away: it ends', async () => {
+    it('stops when the caller disconnects', async () => {
       const locker = await connect(name, fixture.server)
       onTestFinished(() => locker.close())
       await locker.query('BEGIN; LOCK notes')
@@ -341,7 +341,7 @@ describe.skipIf(!HAS_SERVERS).each(DATABASES)('millrace connector verify with %s
       await expect.poll(() => worker.process.output().join(), { timeout: 30_000 }).toContain('canceled')
     })
 
-    it('a table without a key, and deletions that a transformation drops', async () => {
+    it('reports a table without a key, and deletions that a transformation drops', async () => {
       await run(
         'CREATE TABLE keyless (id int)',
         'CREATE TABLE drops (id int PRIMARY KEY)',
@@ -353,7 +353,7 @@ describe.skipIf(!HAS_SERVERS).each(DATABASES)('millrace connector verify with %s
       expect(findings(await verified(drops))).toEqual([expect.stringContaining('leave out deletions')])
     })
 
-    it('a topic that another source writes, too, whose rows a repair must not remove', async () => {
+    it('reports a topic shared with another source, whose rows a repair must not remove', async () => {
       const route = { transforms: 'one', 'transforms.one.type': 'RegexRouter', 'transforms.one.regex': '.*(east|west)' }
       for (const [id, table] of ['east', 'west'].entries()) {
         await run(`CREATE TABLE ${table} (id int PRIMARY KEY)`, `INSERT INTO ${table} VALUES (${id})`)
@@ -370,7 +370,7 @@ describe.skipIf(!HAS_SERVERS).each(DATABASES)('millrace connector verify with %s
       expect(findings(report)).toEqual(['it shares the topic shards with the connector postgres_west'])
     })
 
-    it('a topic that also has the rows of a table without a primary key, which a repair must not remove', async () => {
+    it('reports a topic shared with a keyless table, whose rows a repair must not remove', async () => {
       await run('CREATE TABLE north (id int PRIMARY KEY)', 'CREATE TABLE south (id int NOT NULL)')
       await run(
         'ALTER TABLE south REPLICA IDENTITY FULL',
@@ -390,7 +390,7 @@ describe.skipIf(!HAS_SERVERS).each(DATABASES)('millrace connector verify with %s
       expect(result).toBe('incomplete')
     })
 
-    it('a connector that does not exist, with exit code 3', async () => {
+    it('reports an unknown connector, with exit code 3', async () => {
       expect(await fixture.verify(['nobody'])).toMatchObject({
         code: 3,
         stderr: expect.stringContaining('nobody not found'),

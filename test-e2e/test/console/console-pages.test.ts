@@ -90,7 +90,7 @@ describe.skipIf(CHROMIUM === undefined)('a page of the console', () => {
     await cluster?.close()
   })
 
-  it.each(PAGES)('shows text as text, and can be used by everybody: %s', async (address, hasMarkup) => {
+  it.each(PAGES)('escapes markup and is accessible: %s', async (address, hasMarkup) => {
     errors = []
     await page.emulateMedia({ colorScheme: 'light' })
     await page.setViewportSize(DESKTOP)

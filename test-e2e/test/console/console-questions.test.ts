@@ -145,7 +145,7 @@ describe.skipIf(CHROMIUM === undefined)('the console in a browser', () => {
     expect(clicks.length).toBeLessThanOrEqual(3)
   })
 
-  it('shows to a user who may read one topic only this topic, and changes nothing for them', async () => {
+  it('shows a user only the topic that they may read, and allows no changes', async () => {
     const page = await pageOf('ann')
     await page.getByRole('link', { name: 'Topics', exact: true }).click()
     await page.getByRole('link', { name: 'orders', exact: true }).waitFor()

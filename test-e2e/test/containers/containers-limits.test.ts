@@ -56,7 +56,7 @@ describe.skipIf(spawnSync('docker', ['info'], { stdio: 'ignore' }).status !== 0)
 
   afterAll(() => containers?.[Symbol.asyncDispose]())
 
-  it('have that limit, and know it', async () => {
+  it('have that memory limit and detect it', async () => {
     await allSay([])
     expect(await ofAll((node) => node.memoryLimit())).toEqual(nodes.map(() => MEMORY_BYTES))
     for (const log of await ofAll((node) => node.log())) expect(log).toContain(`"limitBytes":${MEMORY_BYTES}`)

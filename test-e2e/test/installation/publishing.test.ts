@@ -120,7 +120,7 @@ describe.skipIf(!HAS_NPM_REGISTRY)('A release', { timeout: TIMEOUT_MS }, () => {
 
   afterAll(() => registry.stop())
 
-  it('is published with its repository, each package after its dependencies, which are in the SBOM', async () => {
+  it('is published in dependency order, with its repository URL and an SBOM that lists the dependencies', async () => {
     const sbom = readFileSync(join(release, `sbom-millrace-${VERSION}.cdx.json`), 'utf8')
     const libraries = Array.from(sbom.matchAll(/"purl": "pkg:npm\/([^@]+)/g), ([, name = '']) =>
       decodeURIComponent(name),

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { measureFailedLogins } from '../../src/bench/logins/main.ts'
 
-it.each([true, false])('a client that fails to log in all the time hurts no other, with TLS: %s', async (tls) => {
+it.each([true, false])('a client whose logins keep failing does not affect others, with TLS: %s', async (tls) => {
   const rate = 200
   // The limits below scale with the actual duration, because a busy machine takes longer than planned.
   const { seconds, refused, closed, failures, memory, lines } = await measureFailedLogins({ seconds: 5, rate, tls })

@@ -12,7 +12,7 @@ interface Line {
   readonly totals?: object
 }
 
-it('the demo loses a broker and a program, but no position and no ride', async () => {
+it('the demo survives the loss of a broker and a program without losing a position or a ride', async () => {
   const port = await freePort(3)
   const args = ['demo', '--break', '2', '--json', '--drivers', '600', '-p', String(port)]
   const child = spawn(process.execPath, [CLI, ...args], { stdio: ['ignore', 'pipe', 'inherit'] })

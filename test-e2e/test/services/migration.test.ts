@@ -73,7 +73,7 @@ describe.skipIf(!hasKafka)('from Apache Kafka', () => {
     return stdout
   }
 
-  it('topics come with their transactions, compaction and groups, and new records go back', async () => {
+  it('topics migrate with their transactions, compaction and groups, and a rollback returns new records', async () => {
     await source.admin.createTopics([
       { name: 'payments', partitions: 2, replicationFactor: 1 },
       { name: 'prices', replicationFactor: 1, configs: { 'cleanup.policy': 'compact', 'segment.ms': '100' } },

@@ -30,7 +30,7 @@ it.skipIf(!HAS_DATABASE)(
   },
 )
 
-it('only the command for the very ACL counts as naming it', () => {
+it('only the command that grants exactly the missing ACL counts as reporting it', () => {
   const { acl } = removal('billing write topic invoices')
   const message =
     'User:billing is not authorized. Grant it with: millrace acl add --user billing --topic invoices --allow write'

@@ -19,12 +19,12 @@ describe.skipIf(!HAS_DATABASE)('the shop on a secured cluster', () => {
   )
 })
 
-describe('events at once', () => {
+describe('concurrent events', () => {
   it('never take two nodes down', () => {
     expect(() => eventsNamed('broker-killed+rolling-restart')).toThrow('cannot happen at once')
   })
 
-  it('follow from the seed', () => {
+  it('are determined by the seed', () => {
     const pairs = (seed: number): unknown[] => [...randomPairs(seed, 5)]
     expect(pairs(1)).toEqual(pairs(1))
     expect(pairs(1)).not.toEqual(pairs(2))

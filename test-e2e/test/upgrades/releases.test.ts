@@ -31,42 +31,39 @@ async function runReleased(release: string, ...args: readonly string[]): Promise
 describe.each(releases)('release %s', (release) => {
   afterEach(() => cluster?.stop())
 
-  it.each([1, 5])(
-    'may have founded a cluster of size %i, which goes on during and after the upgrade',
-    async (count) => {
-      cluster = await ProcessCluster.start(count, [], await releasedProgram(release))
-      view = new ClusterView(cluster)
-      const clusterId = async (): Promise<string> => {
-        const admin = new Kafka({ brokers: cluster.bootstrap, logLevel: logLevel.NOTHING }).admin()
-        await admin.connect()
-        const { clusterId } = await admin.describeCluster()
-        await admin.disconnect()
-        return clusterId
-      }
-      const founded = await clusterId()
-      await view.createTopic(TOPIC, [cluster.nodes.map(({ id }) => id)])
-      const producer = new Kafka({ brokers: cluster.bootstrap, logLevel: logLevel.NOTHING }).producer()
-      await producer.connect()
-      const written: string[] = []
-      const write = async (value: string): Promise<void> => {
-        await producer.send({ topic: TOPIC, messages: [{ value }] })
-        written.push(value)
-      }
-      await write('released')
-      for (const node of cluster.nodes) {
-        await node.kill('SIGTERM')
-        node.start(MILLRACE)
-        await node.listening()
-        await view.inSync(TOPIC, count)
-        await write(`upgraded ${node.id}`)
-      }
-      await producer.disconnect()
-      await Promise.all(cluster.nodes.map((node) => node.kill('SIGKILL')))
-      await cluster.startAll()
-      expect(await clusterId()).toBe(founded)
-      expect((await readBack(cluster.bootstrap, TOPIC, 0)).values).toEqual(written)
-    },
-  )
+  it.each([1, 5])('creates a cluster of size %i that keeps working during and after the upgrade', async (count) => {
+    cluster = await ProcessCluster.start(count, [], await releasedProgram(release))
+    view = new ClusterView(cluster)
+    const clusterId = async (): Promise<string> => {
+      const admin = new Kafka({ brokers: cluster.bootstrap, logLevel: logLevel.NOTHING }).admin()
+      await admin.connect()
+      const { clusterId } = await admin.describeCluster()
+      await admin.disconnect()
+      return clusterId
+    }
+    const founded = await clusterId()
+    await view.createTopic(TOPIC, [cluster.nodes.map(({ id }) => id)])
+    const producer = new Kafka({ brokers: cluster.bootstrap, logLevel: logLevel.NOTHING }).producer()
+    await producer.connect()
+    const written: string[] = []
+    const write = async (value: string): Promise<void> => {
+      await producer.send({ topic: TOPIC, messages: [{ value }] })
+      written.push(value)
+    }
+    await write('released')
+    for (const node of cluster.nodes) {
+      await node.kill('SIGTERM')
+      node.start(MILLRACE)
+      await node.listening()
+      await view.inSync(TOPIC, count)
+      await write(`upgraded ${node.id}`)
+    }
+    await producer.disconnect()
+    await Promise.all(cluster.nodes.map((node) => node.kill('SIGKILL')))
+    await cluster.startAll()
+    expect(await clusterId()).toBe(founded)
+    expect((await readBack(cluster.bootstrap, TOPIC, 0)).values).toEqual(written)
+  })
 
   it('may have written wrong timestamps in compressed batches, but only old records are deleted', async () => {
     const checks = ['log.retention.check.interval.ms=500']
@@ -97,7 +94,7 @@ describe.each(releases)('release %s', (release) => {
     expect([await values('old'), await values('young')]).toEqual([['last'], ['first', 'second', 'last']])
   })
 
-  it('may have compacted all records of a compressed batch away, which can be read now', async () => {
+  it('may leave an empty compressed batch after compaction, which is readable after the upgrade', async () => {
     cluster = await ProcessCluster.start(1, ['log.cleaner.backoff.ms=100'], await releasedProgram(release))
     view = new ClusterView(cluster)
     const often = { 'segment.ms': '100', 'min.cleanable.dirty.ratio': '0', 'max.compaction.lag.ms': '100' }

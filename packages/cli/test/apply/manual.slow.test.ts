@@ -92,53 +92,49 @@ it('the commands do what the page says', LONG, async () => {
   }, LONG)
 })
 
-it(
-  'the CI job plans, applies and detects drift, and files as Windows saves them give the same plan',
-  LONG,
-  async () => {
-    await using cluster = await openCluster()
-    const reader = await cluster.addApplication({ kind: 'monitor' })
-    const { env, steps } = (
-      parse(WORKFLOW) as { jobs: { cluster: { env: object; steps: { if?: string; run?: string }[] } } }
-    ).jobs.cluster
-    const runJob = (event: string): Promise<{ stdout: string }> => {
-      const lines = steps.filter((step) => step.if?.includes(`'${event}'`) ?? true).flatMap((step) => step.run ?? [])
-      const script = ['npm() { :; }', 'npx() { shift; "$NODE" "$CLI" "$@"; }', ...lines].join('\n')
-      const secrets = {
-        PROPERTIES: readFileSync(propertiesFile(event === 'push' ? cluster : reader), 'utf8'),
-        BILLING_PASSWORD: event === 'push' ? 'x' : '',
-      }
-      const variables = {
-        ...process.env,
-        ...env,
-        ...secrets,
-        MILLRACE_REGISTRY: cluster.registry,
-        NODE: process.execPath,
-        CLI,
-      }
-      return promisify(execFile)('sh', ['-ec', script], { cwd: directory, env: variables })
+it('the CI job plans, applies and detects drift, and files saved on Windows give the same plan', LONG, async () => {
+  await using cluster = await openCluster()
+  const reader = await cluster.addApplication({ kind: 'monitor' })
+  const { env, steps } = (
+    parse(WORKFLOW) as { jobs: { cluster: { env: object; steps: { if?: string; run?: string }[] } } }
+  ).jobs.cluster
+  const runJob = (event: string): Promise<{ stdout: string }> => {
+    const lines = steps.filter((step) => step.if?.includes(`'${event}'`) ?? true).flatMap((step) => step.run ?? [])
+    const script = ['npm() { :; }', 'npx() { shift; "$NODE" "$CLI" "$@"; }', ...lines].join('\n')
+    const secrets = {
+      PROPERTIES: readFileSync(propertiesFile(event === 'push' ? cluster : reader), 'utf8'),
+      BILLING_PASSWORD: event === 'push' ? 'x' : '',
     }
-    write(FILE)
-    expect((await runJob('pull_request')).stdout).toContain('+ topic shop.orders')
-    expect((await runJob('push')).stdout).toContain('Applied 8 changes.')
-    const changed = FILE.replace('auditor', 'prüfer')
-    write(changed)
-    await expect(runJob('schedule')).rejects.toMatchObject({ code: 3 })
+    const variables = {
+      ...process.env,
+      ...env,
+      ...secrets,
+      MILLRACE_REGISTRY: cluster.registry,
+      NODE: process.execPath,
+      CLI,
+    }
+    return promisify(execFile)('sh', ['-ec', script], { cwd: directory, env: variables })
+  }
+  write(FILE)
+  expect((await runJob('pull_request')).stdout).toContain('+ topic shop.orders')
+  expect((await runJob('push')).stdout).toContain('Applied 8 changes.')
+  const changed = FILE.replace('auditor', 'prüfer')
+  write(changed)
+  await expect(runJob('schedule')).rejects.toMatchObject({ code: 3 })
 
-    const expected = await type('millrace plan cluster.yaml --json')
-    expect(jsonLines(expected)).toMatchObject([{ changes: [{ name: expect.stringContaining('prüfer') }] }])
-    for (const [bom, encoding] of [
-      ['', 'latin1'],
-      ['\uFEFF', 'utf16le'],
-      ['\uFEFF', 'utf8'],
-    ] as const) {
-      const encode = (text: string): Buffer => Buffer.from(bom + text.replaceAll('\n', '\r\n'), encoding)
-      write(encode(changed))
-      write(encode(ORDER), 'order.avsc')
-      expect(await type('millrace plan cluster.yaml --json')).toEqual(expected)
-    }
-  },
-)
+  const expected = await type('millrace plan cluster.yaml --json')
+  expect(jsonLines(expected)).toMatchObject([{ changes: [{ name: expect.stringContaining('prüfer') }] }])
+  for (const [bom, encoding] of [
+    ['', 'latin1'],
+    ['\uFEFF', 'utf16le'],
+    ['\uFEFF', 'utf8'],
+  ] as const) {
+    const encode = (text: string): Buffer => Buffer.from(bom + text.replaceAll('\n', '\r\n'), encoding)
+    write(encode(changed))
+    write(encode(ORDER), 'order.avsc')
+    expect(await type('millrace plan cluster.yaml --json')).toEqual(expected)
+  }
+})
 
 it('millrace dev applies the file to one node, with a worker for its connectors', LONG, async () => {
   const connector = `connectors:\n  copy:\n    config: { connector.class: file-sink, topics: [shop.orders], file: ${join(directory, 'out')}, db.password: { env: DB } }\n`

@@ -135,7 +135,7 @@ it('plans with read-only permissions, and checks the others before the first cha
   expect(await topicNames()).not.toContain('fresh')
 })
 
-it('flags what locks the applying user out, and does it last', async () => {
+it('flags a change that would lock out the applying user, and applies it last', async () => {
   const own = { user: 'ops', cluster: true, allow: ['all'] }
   const deny = { user: 'ops', cluster: true, deny: ['alter'] }
   await apply({ acls: [own] })
@@ -276,7 +276,7 @@ it('reports the settings and later schemas that the file lacks, under its prefix
   expect(await plan({ ...file(true), owns: ['own.'] }, options)).toMatchObject({ changes: [], extra: [] })
 })
 
-it('plans no version for a schema that the registry takes for an existing one', async () => {
+it('plans no new version for a schema that the registry considers identical to an existing one', async () => {
   await apply({
     schemas: {
       Part: { schema: avro('Part') },
@@ -291,7 +291,7 @@ it('plans no version for a schema that the registry takes for an existing one', 
   expect((await plan({ schemas: { whole: { schema } } }, { connection })).changes).toEqual([])
 })
 
-it('flags the end of the backups of a topic', async () => {
+it("flags a change that disables a topic's backups", async () => {
   await apply('topics: { saved: }')
   await expect(apply('topics: { saved: { configs: { backup.enable: false } } }')).rejects.toThrow('restore points')
 })
@@ -305,7 +305,7 @@ it('creates a dead letter topic and the group that names it in one run', async (
   expect(changes).toHaveLength(2)
 })
 
-it('exports unusual names and values as a file without differences', async () => {
+it('exports unusual names and values to a file that plans no changes', async () => {
   const names = [
     '*',
     'a*',

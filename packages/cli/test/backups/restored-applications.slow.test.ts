@@ -95,7 +95,7 @@ describe('after a restore', { timeout: 180_000 }, () => {
     expect((await ask(worker, 'GET', '/connectors')).body).toEqual(['sink', 'source'])
   })
 
-  it('a running queue gets the jobs that were open at the point, and new ones at the offsets of lost ones', async () => {
+  it('a running queue receives the jobs that were unfinished at the point, and new jobs that reuse lost offsets', async () => {
     const { cluster, backUp, loseAndRestore } = await openSite()
     const client = createClient(cluster.connection)
     onTestFinished(() => client.close({ timeoutMs: 0 }))
@@ -119,7 +119,7 @@ describe('after a restore', { timeout: 180_000 }, () => {
     await expect.poll(() => handled, LONG_TIMEOUT).toEqual(['done', 'open', 'lost', 'open', 'new'])
   })
 
-  it('a second site continues to copy a topic of which it has no lost records', async () => {
+  it('a second site keeps mirroring a topic if it has none of the lost records', async () => {
     const { cluster, backUp, loseAndRestore } = await openSite()
     const { topicId } = await cluster.client.admin.describeTopic('numbers')
     await using second = await createTestCluster({ properties: { 'migration.source.config': propertiesFile(cluster) } })

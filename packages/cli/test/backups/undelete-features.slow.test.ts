@@ -61,7 +61,7 @@ describe.each(['consumer', 'queue'] as const)('a running %s with least privilege
   })
 })
 
-it('a queue passes the lost records that it had not finished', async () => {
+it('a queue skips the lost records that it had not finished', async () => {
   const cluster = await start()
   const { admin } = cluster.client
   await send(cluster, 'held', 'done')

@@ -54,7 +54,7 @@ describe('a topic that "topic delete" has deleted', () => {
     expect((await topic(cluster, 'undelete', 'orders')).stderr).toContain('Topic orders exists')
   })
 
-  it('is read on by running consumers and queues, which handle nothing twice', async () => {
+  it('keeps being read by running consumers and queues, which handle nothing twice', async () => {
     const cluster = await start()
     const { client } = cluster
     const seen = { classic: [] as unknown[], consumer: [] as unknown[], queue: [] as unknown[] }
@@ -105,7 +105,7 @@ describe('a topic that "topic delete" has deleted', () => {
     expect(await valuesOf(cluster, 'orders')).toEqual(['a'])
   })
 
-  it('needs only the permission to delete it, whereas an undelete needs that to alter the cluster', async () => {
+  it('needs only the Delete permission, whereas an undelete needs Alter on the cluster', async () => {
     const cluster = await start({
       properties: { ...AUTHORIZER, 'allow.everyone.if.no.acl.found': 'true' },
       topics: { orders: {}, other: {} },
@@ -294,7 +294,7 @@ describe('a topic that another client has deleted', () => {
     await expect.poll(() => seen, POLL).toEqual(['a', 'b', 'c'])
   })
 
-  it('comes back by the commands of the error if its name was used again', async () => {
+  it('can be recovered with the commands in the error message if its name was reused', async () => {
     const cluster = await start()
     const { admin } = cluster.client
     await send(cluster, 'old')

@@ -13,7 +13,7 @@ async function cordonedPaths({ client }: TestCluster, id: number): Promise<reado
   return (await client.admin.logDirs.describe([id])).filter(({ cordoned }) => cordoned).map(({ path }) => path)
 }
 
-it('a cancelled drain keeps the cordons of single disks, unless they close the broker', async () => {
+it('a cancelled drain keeps the cordons of individual disks, unless they cover the whole broker', async () => {
   await using cluster = await createTestCluster({ nodes: 2, properties: DISKS })
   await succeed(cluster, 'disk cordon 2 /b')
   await succeed(cluster, 'cluster drain 2')
@@ -30,7 +30,7 @@ it('a cancelled drain keeps the cordons of single disks, unless they close the b
 it.each([
   { source: 'static', value: '/b', dynamic: null },
   { source: 'dynamic-broker', value: '/a', dynamic: '/a' },
-])('a $source cordon survives that of a stopped broker', async ({ dynamic, ...expected }) => {
+])('a $source disk cordon survives cordoning and uncordoning the stopped broker', async ({ dynamic, ...expected }) => {
   const name = 'cordoned.log.dirs'
   await using cluster = await createTestCluster({ nodes: 3, properties: { ...DISKS, [name]: '/b' } })
   const { admin } = cluster.client

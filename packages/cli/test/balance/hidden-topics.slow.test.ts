@@ -28,7 +28,7 @@ beforeAll(async () => {
 
 afterAll(() => cluster?.close())
 
-it('a broker is not drained by who does not see all of its topics', async () => {
+it('a user who cannot see all topics of a broker cannot drain it', async () => {
   await using ada = clientOf('ada')
   await rejectHidden(ada, await viewCluster(ada.admin), 1)
   await using bob = clientOf('bob')

@@ -1,7 +1,7 @@
 import { expect, it, vi } from 'vitest'
 import { ProgressPrinter } from '../../src/balance/progress.ts'
 
-it('the progress of moves shows the rate and how long the rest takes', () => {
+it('the progress of moves shows the rate and the remaining time', () => {
   const now = vi.spyOn(performance, 'now').mockReturnValue(0)
   const write = vi.spyOn(process.stderr, 'write').mockReturnValue(true)
   const progress = new ProgressPrinter({ json: false })

@@ -103,7 +103,7 @@ describe('millrace topic reassign', () => {
     [['some', '--partition', '0=9'], /broker 9 is not registered/],
     [['some', '--brokers', '1,2', '--partition', '9'], /partition 9/],
     [['some', '--cancel', '--partition', '0'], /no reassignment/i],
-  ])('ends with 1 if the cluster refuses %j', async (args, problem) => {
+  ])('exits with 1 if the cluster refuses %j', async (args, problem) => {
     await cluster.client.admin.createTopic({ name: 'some', partitions: 1, replicationFactor: 1 }).catch(() => undefined)
     const { code, stderr } = await reassign(...args)
     expect({ code, stderr }).toEqual({ code: 1, stderr: expect.stringMatching(problem) as string })
@@ -182,7 +182,7 @@ describe('millrace topic alter --replication-factor', () => {
     expect(configs.filter(({ source }) => source === 'topic')).toEqual([])
   })
 
-  it('counts the default of min.insync.replicas where the topic loses its own', async () => {
+  it("uses the default min.insync.replicas if the topic's override is removed", async () => {
     const configs = { 'min.insync.replicas': '2' }
     await cluster.client.admin.createTopic({ name: 'strict', partitions: 1, replicationFactor: 2, configs })
     const one = ['topic', 'alter', 'strict', '--replication-factor', '1', ...at]

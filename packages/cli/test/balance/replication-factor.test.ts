@@ -19,7 +19,7 @@ function planned(
   return newReplicas({ brokers, partitions, topics }, 't', factor).map((move) => move.replicas)
 }
 
-it('new replicas go to other racks and to the brokers with the fewest', () => {
+it('new replicas go to other racks and to the brokers with the fewest replicas', () => {
   expect(planned([[1], [1], [4]], 2)).toEqual([
     [1, 3],
     [1, 3],
@@ -27,13 +27,13 @@ it('new replicas go to other racks and to the brokers with the fewest', () => {
   ])
 })
 
-it('replicas that are not in sync go first, then those that share a rack, and the preferred leader goes last', () => {
+it('out-of-sync replicas are removed first, then replicas that share a rack, and the preferred leader last', () => {
   expect(planned([[1, 2, 3]], 2)).toEqual([[1, 3]])
   expect(planned([[1, 2, 3]], 2, [[1, 2]])).toEqual([[1, 2]])
   expect(planned([[1, 2, 3]], 1, [[2]])).toEqual([[2]])
 })
 
-it('cordoned brokers get nothing', () => expect(() => planned([[1]], 5)).toThrow('there are 4'))
+it('cordoned brokers get no new replicas', () => expect(() => planned([[1]], 5)).toThrow('there are 4'))
 
 it('a broker without a rack counts as a rack of its own', () => {
   const brokers = [broker(1, 'a'), broker(2, null), broker(3, 'b')]

@@ -11,7 +11,7 @@ const directory = mkdtempSync(join(tmpdir(), 'millrace-chaos-test-'))
 afterAll(() => rmSync(directory, { recursive: true, force: true }))
 
 describe('millrace chaos', () => {
-  it('runs its clients on a cluster of the user, reports, and leaves nothing there', async () => {
+  it('runs its clients against an existing cluster, reports the result, and cleans up', async () => {
     await using cluster = await createTestCluster({ nodes: 3, topics: { orders: {} } })
     const login = await cluster.addApplication({ kind: 'chaos' })
     const out = join(directory, 'own')

@@ -137,7 +137,7 @@ describe('millrace cluster', () => {
     expect(spread((await loads(cluster)).map(({ replicas }) => replicas))).toBeLessThanOrEqual(1)
   })
 
-  it('ends or cancels the moves of a command that was killed, and removes its throttle', async () => {
+  it('finishes or cancels the moves of a killed command, and removes its throttle', async () => {
     await using cluster = await createTestCluster({ nodes: 3, properties: PROPERTIES })
     const { admin } = cluster.client
     const command = commandsFor(cluster)
@@ -233,7 +233,7 @@ describe('millrace cluster', () => {
     }
   })
 
-  it('says how a node votes again if its removal is cancelled', async () => {
+  it("explains how to restore a node's vote after its removal is cancelled", async () => {
     await using cluster = await createTestCluster({ nodes: 4 })
     const { admin } = cluster.client
     const command = commandsFor(cluster)
@@ -246,7 +246,7 @@ describe('millrace cluster', () => {
     expect((await command('drain', '3', '--cancel')).stderr).not.toContain('add-controller')
   })
 
-  it('removes no node without which too few controllers would answer', async () => {
+  it('refuses to remove a node if too few controllers would remain available', async () => {
     await using cluster = await createTestCluster({ nodes: 3 })
     const command = commandsFor(cluster)
     expect((await command('drain', '2')).stderr).toContain('millrace quorum remove-controller 2')

@@ -13,7 +13,7 @@ afterEach(() => void vi.unstubAllEnvs())
 afterAll(() => rmSync(directory, { recursive: true }))
 
 describe('the settings of a node', () => {
-  it('come from a flag before the environment, and from that before the file', () => {
+  it('prefer a flag to the environment, and the environment to the file', () => {
     vi.stubEnv('KAFKA_NUM_PARTITIONS', '3')
     vi.stubEnv('MILLRACE_LOG_RETENTION_MS', '2000')
     const { settings } = nodeSettings({ config: file, override: ['log.retention.ms=3000'] })
@@ -48,7 +48,7 @@ describe('the settings of a node', () => {
     expect(directories()).toBe(`${used}, ${directory}/other`)
   })
 
-  it('stop the start with the name of the variable if its value is invalid or its name misspelled', async () => {
+  it('fail startup and name the variable if its value is invalid or its name is misspelled', async () => {
     vi.stubEnv('KAFKA_NUM_PARTITIONS', 'many')
     vi.stubEnv('MILLRACE_LOG_RETENTON_MS', '1')
     const { code, stderr } = await run(['server', '--config', file, '--override', 'node.id=x'])

@@ -9,6 +9,6 @@ it.each([
   ['7', 7],
 ])('%s is a size', (text, bytes) => expect(parseSize(text)).toBe(bytes))
 
-it.each(['', '0', '-5', '50MB/s', '10 TB of data', '0.1', '1e9'])('%j is no size', (text) =>
+it.each(['', '0', '-5', '50MB/s', '10 TB of data', '0.1', '1e9'])('%j is not a size', (text) =>
   expect(() => parseSize(text)).toThrow('such as 50MB'),
 )

@@ -70,7 +70,7 @@ describe('millrace topic', () => {
     expect((await run(['topic', 'delete', 'people', ...at])).stdout).toBe('Deleted topic people.\n')
   })
 
-  it('does the rest of a change that was cut off after the new partitions', async () => {
+  it('completes a change that was interrupted after adding partitions', async () => {
     const topic = await newTopic(3)
     const alter = (...args: string[]) => run(['topic', 'alter', topic, '-p', '3', ...args, ...at])
     expect(await alter('--config', 'retention.ms=1000')).toEqual({
@@ -83,7 +83,7 @@ describe('millrace topic', () => {
     expect(await alter()).toEqual({ code: 0, stdout: `Topic ${topic} has 3 partitions already.\n`, stderr: '' })
   })
 
-  it('alters either settings and partitions or nothing', async () => {
+  it('alters both settings and partitions, or neither', async () => {
     const topic = await newTopic(2)
     for (const args of [
       ['--config', 'retention.ms=1000', '-p', '1'],
@@ -134,7 +134,7 @@ describe('millrace topic', () => {
     expect(await json('delete', 'j1')).toEqual([{ topic: 'j1', deleted: true }])
   })
 
-  it('ends with 1 after an error and says what to do', async () => {
+  it('exits with 1 after an error and says what to do', async () => {
     const topic = await newTopic()
     for (const [args, problem] of [
       [['create', topic], /already exists[^]*Choose another name/],
@@ -255,7 +255,7 @@ describe('millrace consume', () => {
     expect((await run(['consume', topic, '-c', '0', ...at])).stdout).toBe('')
   })
 
-  it('prints the last records of all partitions, also behind gaps, and continues if it should', async () => {
+  it('prints the last records of all partitions despite offset gaps, and can keep following', async () => {
     const topic = await newTopic(2)
     const producer = cluster.client.producer({ transactionalId: 'gaps' })
     // Each transaction writes a marker, which takes up an offset.

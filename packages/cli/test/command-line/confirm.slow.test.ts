@@ -75,7 +75,7 @@ test('an open transaction survives a dry run and a declined abort', async () => 
   expect(await cluster.records('ledger', { count: 1 })).toHaveLength(1)
 })
 
-test('scripts, --yes and harmless changes get no question, and a dry run has JSON', async () => {
+test('scripts, --yes and harmless changes skip the prompt, and a dry run supports JSON', async () => {
   await admin.createTopics([{ name: 'first' }, { name: 'second' }])
   expect(await answer('topic alter first --config retention.ms=30d', '')).toMatchObject({ code: 0, stderr: '' })
   expect(jsonLines(await script('topic delete first --dry-run --json'))).toEqual([
@@ -85,7 +85,7 @@ test('scripts, --yes and harmless changes get no question, and a dry run has JSO
   expect(await answer('topic delete second --yes', '')).toMatchObject({ code: 0, stdout: 'Deleted topic second.\n' })
 })
 
-test('an answer does not apply to a topic that was created while the question waited', async () => {
+test('a confirmation does not apply to a topic that was recreated while the prompt was open', async () => {
   await admin.createTopic({ name: 'reused' })
   const stdin = openInput('')
   const command = start(args('topic delete reused'), { stdin, terminal })
@@ -122,7 +122,7 @@ test('no command or call deletes a protected topic, its schedule or its records'
   expect(await script('topic delete safe')).toMatchObject({ code: 0 })
 })
 
-test('with a bucket, a deletion that gets no restore point needs a second answer', async () => {
+test('with a bucket, a deletion whose restore point fails needs a second confirmation', async () => {
   const topics = { scratch: { configs: { 'backup.enable': 'false' } }, orders: {} }
   await using backedUp = await createTestCluster({ tieredStorage: true, topics, timeoutMs: 60_000 })
   const remove = (topic: string, stdin: ReturnType<typeof input>) =>

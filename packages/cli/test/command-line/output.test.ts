@@ -3,7 +3,7 @@ import { box, wrapText, tableLines } from '../../src/output.ts'
 
 const ROWS = [['orders', 12, 'kafka-1.example.com:9092,kafka-2.example.com:9092']]
 
-it('a table is folded where its texts are too long for the terminal', () => {
+it('a table wraps text that is too long for the terminal', () => {
   expect(tableLines(['TOPIC', 'SIZE', 'BROKERS'], ROWS, 40)).toEqual([
     'TOPIC   SIZE  BROKERS',
     'orders    12  kafka-1.example.com:9092,',
@@ -11,7 +11,7 @@ it('a table is folded where its texts are too long for the terminal', () => {
   ])
 })
 
-it('a table for another program has one line for each row', () =>
+it('a piped table has one line per row', () =>
   expect(tableLines(['TOPIC', 'SIZE', 'BROKERS'], ROWS, Number.POSITIVE_INFINITY)).toHaveLength(2))
 
 it('the table of a group fits 80 columns', () => {
@@ -35,18 +35,18 @@ it('the table of a group fits 80 columns', () => {
   expect(Math.max(...lines.map((line) => line.length))).toBeLessThanOrEqual(80)
 })
 
-it('a box folds what is too long below its own column', () => {
+it('a box wraps long text within its column', () => {
   const lines = box(['bootstrap  127.0.0.1:9092', `data       ${'/a/long/path'.repeat(6)}, stays`], 80).split('\n')
   expect(new Set(lines.map((line) => line.length)).size).toBe(1)
   expect(lines[0]?.length).toBeLessThanOrEqual(80)
   expect(lines[3]).toMatch(/^│ {12}\S/)
 })
 
-it('a box for another program keeps its lines whole', () => {
+it('a piped box does not wrap its lines', () => {
   const text = `bootstrap  ${Array.from({ length: 9 }, (_, at) => `127.0.0.1:909${at}`).join(',')}`
   expect(box([text])).toContain(text)
 })
 
-it.each([-4, 0, 1, 3])('a text is folded also where there is room for only %d characters', (width) =>
+it.each([-4, 0, 1, 3])('text wraps even at a width of only %d characters', (width) =>
   expect(wrapText('a long text', width).join('')).toBe('alongtext'),
 )

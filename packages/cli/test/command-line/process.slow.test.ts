@@ -35,13 +35,13 @@ async function values(topic: string): Promise<string[]> {
 }
 
 describe('the process', () => {
-  it('ends by itself when a command has done its work', async () => {
+  it('exits on its own when a command has finished', async () => {
     const topic = await newTopic()
     expect(await runProcess(['produce', topic, ...at], 'one\ntwo')).toMatchObject({ code: 0, stdout: '' })
     expect(await runProcess(['consume', topic, '-e', ...at])).toEqual({ code: 0, stdout: 'one\ntwo\n', stderr: '' })
   })
 
-  it('ends with 0 after its version, and with 2 for wrong arguments', async () => {
+  it('exits with 0 after printing its version, and with 2 for invalid arguments', async () => {
     expect(await runProcess(['--version'])).toEqual({
       code: 0,
       stdout: expect.stringMatching(/^\d\S+ \(commit [0-9a-f]{9}\)\n$/) as string,
@@ -56,7 +56,7 @@ describe('the process', () => {
 })
 
 describe('millrace produce', () => {
-  it('ends with 1 if the topic does not exist, without waiting for more input', async () => {
+  it('exits with 1 if the topic does not exist, without waiting for more input', async () => {
     const child = startProcess('produce', 'nowhere', ...at)
     child.stdin.write('one\n')
     expect(await ended(child)).toMatchObject({ code: 1, stderr: expect.stringContaining('Create the topic first') })
@@ -73,7 +73,7 @@ describe('millrace produce', () => {
     expect(stderr).toContain('2 records written')
   })
 
-  it('reports what was not written when the brokers do not answer, and ends at once at a second signal', async () => {
+  it('reports unwritten records when the brokers do not respond, and exits immediately on a second signal', async () => {
     await using mortal = await createTestCluster({ nodes: 1 })
     await mortal.client.admin.createTopic({ name: 'orders', partitions: 1 })
     const child = startProcess('produce', 'orders', '--json', ...connectTo(mortal))
@@ -106,7 +106,7 @@ describe('millrace produce', () => {
   })
 
   it.skipIf(!existsSync('/dev/full'))(
-    'writes every record when its output cannot be written, and ends with 1',
+    'writes every record when its output cannot be written, and exits with 1',
     async () => {
       const topic = await newTopic()
       const full = openSync('/dev/full', 'w')
@@ -124,7 +124,7 @@ describe('millrace produce', () => {
 })
 
 describe('millrace consume', () => {
-  it('runs until Ctrl-C, and ends with 0', async () => {
+  it('runs until Ctrl-C, and exits with 0', async () => {
     const topic = await newTopic()
     const child = startProcess('consume', topic, ...at)
     const end = ended(child)
@@ -137,7 +137,7 @@ describe('millrace consume', () => {
     expect(performance.now() - killed).toBeLessThan(20_000)
   })
 
-  it('ends with 0 and without a message when its reader closes the pipe', async () => {
+  it('exits silently with 0 when its reader closes the pipe', async () => {
     const topic = await newTopic()
     await cluster.client
       .producer()

@@ -142,7 +142,7 @@ it.each([
 it.each([
   ['SIGINT', 7],
   ['SIGTERM', 143],
-] as const)('passes %s on to the program, and ends with its exit code', async (signal, expected) => {
+] as const)('forwards %s to the program, and exits with its exit code', async (signal, expected) => {
   write('program.js', "process.on('SIGINT', () => process.exit(7)); setInterval(() => {}, 1000); console.log('ready')")
   const { child, code, output } = run()
   await expect.poll(output).toContain('ready')

@@ -49,7 +49,7 @@ const COMMANDS: readonly (readonly string[])[] = [
   ['group', 'delete', `${NAME}2`],
 ]
 
-describe('names and records of others', () => {
+describe('untrusted names and records', () => {
   it.each(COMMANDS)('cannot control a terminal: %s %s', async (...args) => {
     const { stdout, stderr } = await onTerminal(args)
     expect(stdout + stderr).toContain(SHOWN)
@@ -73,6 +73,6 @@ describe('names and records of others', () => {
   })
 })
 
-it('the lines of an error of this command stay', async () => {
+it("line breaks in the command's own errors are kept", async () => {
   expect((await onTerminal(['topic', 'create', 'a', '--config', 'x'])).stderr.split('\n').length).toBeGreaterThan(2)
 })

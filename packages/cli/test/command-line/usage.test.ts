@@ -13,7 +13,7 @@ describe('the command line', () => {
     expect(version).toMatchObject({ code: 0, stdout: `${VERSION} (commit unknown)\n`, stderr: '' })
   })
 
-  it('names each of its commands in messages as users of a checkout start it', async () => {
+  it('refers to each command in messages the way it is started in a checkout', async () => {
     const { stdout } = await run(['--help'])
     const names = [...stdout.matchAll(/^ {2}([a-z]+) /gm)]
       .map(([, name = '']) => name)
@@ -84,7 +84,7 @@ describe('the command line', () => {
     [['group', 'reset-offsets', 'g', '--to-latest', '--all-topics', '--dry-run', '--execute'], /cannot be combined/],
     [['topic', 'list', '-b', 'nowhere'], /--bootstrap: "nowhere" is not host:port[^]*127.0.0.1:9092/],
     [['topic', 'list', '-b', ','], /--bootstrap: the list of broker addresses is empty/],
-  ])('ends with 2 for %j and says what is wrong', async (args, problem) => {
+  ])('exits with 2 for %j and says what is wrong', async (args, problem) => {
     const { code, stdout, stderr } = await run(args)
     expect(stderr).toMatch(problem)
     expect(stderr).not.toMatch(/\n\s+at /)
@@ -106,7 +106,7 @@ describe('the command line', () => {
     expect(stderr).toBe(warnings.join(''))
   })
 
-  it('takes the file of settings by its names in Kafka’s tools', async () => {
+  it('accepts the option names that Kafka’s tools use for the properties file', async () => {
     for (const args of [
       ['consume', 't', '--consumer.config'],
       ['produce', 't', '--value', 'x', '--producer.config'],

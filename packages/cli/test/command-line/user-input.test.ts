@@ -138,7 +138,7 @@ it.each([
   [{ replicas: '1' }, 2, 'Entry 2'],
   [{ topic: 't' }, 2, 'repeats t-0'],
   [{ log_dirs: ['/data'] }, 2, 'millrace disk move'],
-])('a reassignment file with %j ends with %d', async (change, exitCode, text) => {
+])('a reassignment file with %j exits with %d', async (change, exitCode, text) => {
   const entry = { topic: 't', partition: 0, replicas: [1], log_dirs: ['any'] }
   const json = JSON.stringify({ version: 1, partitions: [entry, { ...entry, topic: 'lines', ...change }] })
   const { code, stdout, stderr } = await millrace('topic reassign --wait --reassignment-json-file', saved(json))
@@ -209,7 +209,7 @@ it.each(['log.dirs=~/data', 'log.dirs=data # big', 'remote.log.storage.url=file:
   },
 )
 
-it('a web page is not taken for a worker', async () => {
+it('a web page is not mistaken for a worker', async () => {
   const [port] = await freePorts(1)
   await using server = createServer((_, response) => response.end('<!doctype html>'))
   await new Promise<void>((resolve) => server.listen(port, '127.0.0.1', resolve))

@@ -13,7 +13,7 @@ it('the ports for metrics and for other nodes are 20,000 and 10,000 higher, as p
   ])
 })
 
-it('a port that another program has is replaced by a free one', async () => {
+it('a port that is in use is replaced by a free one', async () => {
   const port = await freePort(2)
   const blocker = createServer().listen(port + 20_000, '127.0.0.1')
   await once(blocker, 'listening')

@@ -20,7 +20,7 @@ async function planned(given: Partial<DevOptions>) {
 }
 
 describe('the listeners of millrace dev', () => {
-  it('are one on 127.0.0.1 by default', async () => {
+  it('default to a single listener on 127.0.0.1', async () => {
     const port = await freePort()
     expect(await planned({ port })).toMatchObject({
       listeners: [`127.0.0.1:${port} tells 127.0.0.1:${port}`],
@@ -29,7 +29,7 @@ describe('the listeners of millrace dev', () => {
     })
   })
 
-  it('are one for each advertised address, and one for the programs of the command itself', async () => {
+  it("include one per advertised address, and one for the command's own clients", async () => {
     const [port, further] = [await freePort(2), await freePort(2)]
     const advertise = ['[::1]:500', `kafka:${further}`]
     const { listeners, advertised, local, config } = await planned({ nodes: 2, port, host: '0.0.0.0', advertise })
@@ -42,7 +42,7 @@ describe('the listeners of millrace dev', () => {
     expect([config?.http?.bind.host, config?.peer.bind.host]).toEqual(['0.0.0.0', '127.0.0.1'])
   })
 
-  it('are one for each network of the machine if no address is chosen', async () => {
+  it('include one per network of the machine if no address is given', async () => {
     const { nodes, listeners } = await planned({ host: '0.0.0.0' })
     const { client, spare } = nodes[0] ?? {}
     expect(listeners).toEqual([
@@ -59,7 +59,7 @@ describe('the listeners of millrace dev', () => {
 })
 
 describe('a port for the host and for other containers', () => {
-  it('finds the gateways in the table of routes', () => {
+  it('finds the gateways in the routing table', () => {
     const routes =
       'Iface\tDestination\tGateway \tFlags\neth0\t00000000\t010012AC\t0003\neth0\t000012AC\t00000000\t0001\n'
     expect(parseGateways(routes)).toEqual(['172.18.0.1', '0.0.0.0'])

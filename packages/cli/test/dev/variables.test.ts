@@ -6,7 +6,7 @@ import { devVariables } from '../../src/dev/variables.ts'
 const ONE_NODE = [{ client: 1, peer: 2, http: 3, registry: null }]
 
 describe('the variables of millrace dev', () => {
-  it('set what a development cluster can have', () => {
+  it('apply the settings that a development cluster supports', () => {
     const variables = { KAFKA_NUM_PARTITIONS: '6', MILLRACE_LOG_RETENTION_MS: '1000', MILLRACE_DEV_HOST: '0.0.0.0' }
     expect(devVariables(variables, ONE_NODE)).toMatchObject({
       honoured: [
@@ -35,7 +35,7 @@ describe('the variables of millrace dev', () => {
     expect(ignored.join()).not.toContain('secret')
   })
 
-  it('are all either honoured or named', () => {
+  it('are all either applied or reported as ignored', () => {
     const all = [...BROKER_KEYS].map(
       ([key, declared]) => [settingToVariable(key, 'KAFKA'), declared.default ?? '1'] as const,
     )

@@ -65,7 +65,7 @@ describe('millrace doctor', () => {
     })
   })
 
-  it('reports a disk on which the node refuses writes, whatever part of it is free', async () => {
+  it('reports a disk on which the node refuses writes, regardless of its free percentage', async () => {
     const properties = { 'log.dir.min.free.bytes': String(2 ** 52) }
     await using cluster = await createTestCluster({ nodes: 1, http: true, properties })
     const at = ['doctor', '--json', ...(await asMonitor(cluster))]

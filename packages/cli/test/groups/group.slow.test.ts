@@ -174,7 +174,7 @@ describe('millrace group reset-offsets', () => {
     [['--shift-by', '100', '--topic', `${ORDERS}:0`], [10, 5], null],
     [['--to-datetime', '2026-11-20T00:00:07.500Z', '--topic', `${ORDERS}:0`], [8, 5], null],
     [['--by-duration', 'PT1H', '--all-topics'], [10, 0], null],
-  ] as const)('%j goes where it says', async (args, [first, second], third) => {
+  ] as const)('%j resets to the expected offsets', async (args, [first, second], third) => {
     const name = `reset-${args.join('')}`
     await newGroup(name)
     const { code, stdout } = await group('reset-offsets', name, ...args)
@@ -264,7 +264,7 @@ describe('millrace group reset-offsets', () => {
     ['orders,0', /line 1 of .* has the wrong format: "orders,0"[^]*Use the form topic,partition,offset/],
     ['orders,0,1\norders,0,2', /line 2 of .* repeats topic orders partition 0/],
     ['elsewhere,orders,0,1', /has no line for group from/],
-  ])('refuses the file %j with 2', async (content, problem) => {
+  ])('refuses the file %j with exit code 2', async (content, problem) => {
     const file = join(directory, 'bad.csv')
     writeFileSync(file, content)
     const { code, stdout, stderr } = await group('reset-offsets', 'from', '--from-file', file)

@@ -31,7 +31,7 @@ function migrate(...args: string[]): Promise<Ended> {
   return without(...args, '--from', from)
 }
 
-it.for(['verify', 'promote', 'back'])('%s fails in a cluster without copies', async (command) => {
+it.for(['verify', 'promote', 'back'])('%s fails in a cluster without mirror topics', async (command) => {
   expect(await migrate(command)).toMatchObject({
     code: 1,
     stdout: '',
@@ -183,7 +183,7 @@ it('shows what the nodes know when the source does not answer', async () => {
   expect(promote.stderr).toContain('millrace migrate promote --source-is-lost')
 })
 
-it('says what to do with a copy that its source does not continue', async () => {
+it('explains what to do with a mirror topic that has diverged from its source', async () => {
   const { admin } = source.client
   await admin.createTopic({ name: 'shorter' })
   await source.send('shorter', [{ value: 'one' }, { value: 'two' }])

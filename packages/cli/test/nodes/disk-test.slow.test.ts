@@ -54,7 +54,7 @@ it('the command leaves the directory as it was, also when it is interrupted', { 
   expect(readdirSync(directory)).toEqual(['journal'])
 })
 
-it.each(['missing', 'journal'])('the path %s is refused, because it is no directory', async (name) => {
+it.each(['missing', 'journal'])('the path %s is refused because it is not a directory', async (name) => {
   const ended = await run(['disk', 'test', join(directory, name)])
   expect(ended).toMatchObject({ code: 1, stderr: expect.stringContaining('Name an existing directory') })
 })

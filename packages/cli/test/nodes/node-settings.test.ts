@@ -23,7 +23,7 @@ it.each([
   ['KAFKA_CFG_SASL_REQUIRED', 'true'],
   ['KAFKA_AUTHORISER_CLASS_NAME', 'kafka.security.authorizer.AclAuthorizer'],
   ['KAFKA_LISTENERS_SECURITY_PROTOCOL_MAP', 'PLAINTEXT:SSL'],
-])('a node does not start open with %s', (name, value) => {
+])('a node does not start without authentication when given %s', (name, value) => {
   expect(read({ [name]: value })).toMatchObject({ config: null, problems: [{ origin: name }] })
 })
 

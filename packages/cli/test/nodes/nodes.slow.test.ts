@@ -21,7 +21,7 @@ async function removeWhenEnded(directory: string): Promise<void> {
 }
 
 describe('millrace dev', () => {
-  it('prints when it is ready, has records to read, and ends with 0 at Ctrl-C', async () => {
+  it('prints when it is ready, has records to read, and exits with 0 on Ctrl-C', async () => {
     const port = await freePort()
     const [registryPort, consolePort] = await freePorts(2)
     const others = ['--registry-port', String(registryPort), '--console-port', String(consolePort)]
@@ -46,7 +46,7 @@ describe('millrace dev', () => {
     expect((await end).code).toBe(0)
   })
 
-  it('needs no other ports than it is given, and leaves a topic of the user empty', async () => {
+  it("uses only the ports that it is given, and leaves a user's topic empty", async () => {
     const port = await freePort(2)
     const blockers = [port + 10_000, port + 20_000].map((taken) => createServer().listen(taken, '127.0.0.1'))
     await Promise.all(blockers.map((blocker) => once(blocker, 'listening')))

@@ -90,7 +90,7 @@ it('runs two nodes, and loses nothing when one is killed and when all restart un
   rmSync(directory, { recursive: true })
 })
 
-it('protects both nodes, and what it answers for them, as the file says', async () => {
+it('secures both nodes and their combined HTTP endpoint as the file specifies', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'millrace-cli-'))
   const port = await freePort(2, 100)
   const http = port + 20_000

@@ -21,7 +21,7 @@ function admin(...without: readonly number[]): Client['admin'] {
 
 const wanted = { topic: 'orders', partitions: [0], before: { timestamp: DAY } }
 
-it('records from a time on are never deleted because a leader is elected at that moment', async () => {
+it('a concurrent leader election never causes records after the given time to be deleted', async () => {
   expect(await planDeletions(admin(), wanted)).toEqual([{ topic: 'orders', partition: 0, before: 4 }])
   await expect(planDeletions(admin(1), wanted)).rejects.toThrow('partition 0, or it has no leader')
   await expect(planDeletions(admin(2), wanted)).rejects.toThrow('no leader')

@@ -85,20 +85,20 @@ describe('the key separator', () => {
     ['\\x1f|', '\x1f|'],
     ['\\\\t', '\\t'],
     ['\\', '\\'],
-  ])('%s has the escapes of kcat, for writing and reading', async (given, meant) => {
+  ])("%s supports kcat's escapes, for writing and reading", async (given, meant) => {
     const topic = await newTopic()
     await run(['produce', topic, '-K', given, ...at], input([`a${meant}b\n`]))
     expect(await read(topic, '-K', '=')).toBe('a=b\n')
     expect(await read(topic, '-K', given)).toBe(`a${meant}b\n`)
   })
 
-  it('cannot be the end of a line', async () => {
+  it('cannot be a line ending', async () => {
     const { code, stderr } = await run(['produce', 't', '-K', '\\n', ...at])
     expect([code, stderr]).toEqual([2, expect.stringContaining('has a newline')])
   })
 })
 
-describe('input that is not a record on each line', () => {
+describe('input that is not one record per line', () => {
   it.each([
     ['[\n  {\n    "id": 1\n  }\n]\n \n', /one JSON array, and each of its lines .*jq -c '\.\[\]'/],
     ['[{"id":1},\n{"id":2}]', /one JSON array, and each of its lines/],
@@ -106,12 +106,12 @@ describe('input that is not a record on each line', () => {
     ['{\n  "id": 1\n}\n', /multi-line JSON.*jq -c \./],
     ['[1,2]\n[3,4]\n', /^2 records written in .*\n$/],
     ['[2026-01-31] started\n[INFO] port [9092]\n', /^2 records written in .*\n$/],
-  ])('is named if it is one JSON document: %j', async (lines, said) => {
+  ])('is reported if it is one JSON document: %j', async (lines, said) => {
     const { code, stderr } = await run(['produce', await newTopic(), ...at], input([lines]))
     expect([code, stderr]).toEqual([0, expect.stringMatching(said)])
   })
 
-  it('is named if --value leaves it unread', async () => {
+  it('is reported if --value leaves it unread', async () => {
     const args = ['produce', await newTopic(), '--value', 'x', ...at]
     expect((await run(args, input({ file: import.meta.filename }))).stderr).toMatch(/ignored because --value/)
     expect((await run(args)).stderr).toBe('')
@@ -119,7 +119,7 @@ describe('input that is not a record on each line', () => {
 })
 
 describe('headers', () => {
-  it('keep the blanks of their values', async () => {
+  it('keep the whitespace in their values', async () => {
     const topic = await newTopic()
     await run(['produce', topic, '--value', 'x', '-H', 'a= 1 ', ...at])
     expect(await read(topic, '--headers')).toBe('a= 1 \tx\n')
@@ -179,7 +179,7 @@ describe('a text file', () => {
     ['UTF-8', '\uFEFFзаказ 1\r\nзаказ 2\n'],
     ['UTF-16', utf16],
     ['UTF-16 with the high byte first', Buffer.from(utf16).swap16()],
-  ])('of Windows in %s becomes records without its marks and line ends', async (_, text) => {
+  ])('from Windows in %s becomes records without the BOM and line endings', async (_, text) => {
     expect((await written(text)).values).toBe('=заказ 1\n=заказ 2\n')
   })
 

@@ -100,7 +100,7 @@ describe('records with a schema', () => {
   })
 })
 
-describe('a line that does not fit', () => {
+describe('a line that does not match the schema', () => {
   it('is refused instead of being stored as a nearby value', async () => {
     const topic = await newTopic()
     const fields = [
@@ -195,7 +195,7 @@ it.each([
   [['produce', 't', '--registry', 'http://x'], /--registry needs a format/],
   [['produce', 't', '--message', 'Order'], /--message needs a schema/],
   [['produce', 't', '--reference', 'a'], /--reference needs --schema/],
-])('%j ends with 2', async (args, problem) => {
+])('%j exits with 2', async (args, problem) => {
   const { code, stderr } = await run([...args, ...connectTo(cluster)])
   expect(stderr).toMatch(problem)
   expect(code).toBe(2)

@@ -51,7 +51,7 @@ describe('millrace transaction', () => {
     expect((await transaction('describe', '--topic', 'orders:0')).stderr).toBe('No open transactions were found.\n')
   })
 
-  it('gives the error of a single transactional id without counting, and what to do', async () => {
+  it('prints the error and hint of a single transactional ID without a failure count', async () => {
     const { code, stderr } = await transaction('describe', 'nobody')
     expect({ code, stderr }).toEqual({
       code: 1,

@@ -85,7 +85,7 @@ it('says what the user of the registry needs', async () => {
   })
 })
 
-it('new ACLs count within seconds, also when the time was set back', async () => {
+it('new ACLs apply within seconds, even if the clock was set back', async () => {
   const { client, bootstrap, ca } = cluster
   const sasl = { mechanism: 'PLAIN', username: 'registry', password: USERS.registry } as const
   const connection = { bootstrap, sasl, tls: { ca: ca ?? '' } }

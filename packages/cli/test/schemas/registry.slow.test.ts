@@ -43,7 +43,7 @@ it('serves the schemas of a cluster in several instances, also after a restart',
   expect(taken).toMatchObject({ code: 1, stderr: expect.stringMatching(/port is in use[^]*--listener HOST:PORT/) })
 })
 
-it('ends when its topic cannot be used', async () => {
+it('exits when its topic cannot be used', async () => {
   const { code, stdout, stderr } = await runProcess([
     'registry',
     ...at,

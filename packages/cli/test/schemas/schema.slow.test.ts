@@ -99,7 +99,7 @@ describe('schema register, list and show', () => {
     expect(jsonLines(await schema('register', at, '--json')).map((one) => one['registered'])).not.toContain(true)
   })
 
-  it('continues with the other files after a refused one, and ends with 1', async () => {
+  it('continues with the other files after one is rejected, and exits with 1', async () => {
     const at = files({ 'a.avsc': '{"type": "record"', 'b.avsc': '"string"', 'c.avsc': '{"type": "strin"}' })
     const { code, stdout, stderr } = await schema('register', at)
     expect(code).toBe(1)
@@ -167,7 +167,7 @@ describe('schema check', () => {
     expect((await check('parcels', wrong)).stdout).toMatch(/its compatibility level is NONE/)
   })
 
-  it('warns of another scale of a decimal, which registries take', async () => {
+  it('warns about a changed decimal scale, which registries accept', async () => {
     const payment = (scale: number): object =>
       record('Payment', { name: 'amount', type: { type: 'bytes', logicalType: 'decimal', precision: 10, scale } })
     await schema('register', files({ 'payments.avsc': payment(2) }))
@@ -241,7 +241,7 @@ describe('schema check', () => {
     expect(broken.stderr).toMatch(/bills\.avsc: .*new\.Nothing/)
   })
 
-  it('understands the answers of other registries', async () => {
+  it('understands the responses of other registries', async () => {
     const messages = [
       `{errorType:'READER_FIELD_MISSING_DEFAULT_VALUE', description:'The field 'note' at path '/fields/1' in the new schema has no default value and is missing in the old schema', additionalInfo:'note'}`,
       `{errorType:"FIELD_SCALAR_KIND_CHANGED", description:"The kind of a SCALAR field at path '#/3' in the new schema does not match its kind in the old schema"}`,
@@ -422,7 +422,7 @@ it.each([
   [['show'], /No subject was given/],
   [['show', 's', '--id', '1'], /--id cannot be combined/],
   [['ls'], /Did you mean "millrace schema list"/],
-])('ends with 2 for %j and says what is wrong', async (args, problem) => {
+])('exits with 2 for %j and says what is wrong', async (args, problem) => {
   const { code, stderr } = await schema(...args)
   expect(stderr).toMatch(problem)
   expect(code).toBe(2)

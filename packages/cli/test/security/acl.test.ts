@@ -36,7 +36,7 @@ describe('millrace acl', () => {
     expect(await acl(...none, '--json')).toEqual({ code: 0, stdout: '', stderr: '' })
   })
 
-  it('knows the retry topic of a worker, and the scheduler', async () => {
+  it("includes the ACLs for a worker's retry topic and for the scheduler", async () => {
     const names = async (options: string) =>
       jsonLines(await acl('add', ...options.split(' '), '--user', 'u', '--dry-run', '--json')).map(
         (one) => one['resourceName'],

@@ -17,7 +17,7 @@ describe('the compose file of a secured cluster', () => {
   const made = join(directory, 'containers')
   beforeAll(() => run(['security', 'init', made, '--containers']))
 
-  it.each([1, 2, 3])('gives node %i another port if its variable is set, and else leaves its file', (id) => {
+  it.each([1, 2, 3])("gives node %i another port if its variable is set, and otherwise keeps the file's port", (id) => {
     const config = join(made, `node-${id}.properties`)
     const [, whenSet = ''] =
       new RegExp(`ADVERTISED_LISTENERS: "\\$\\{MILLRACE_PORT_${id}:\\+(.*)\\}"`).exec(compose) ?? []
@@ -92,7 +92,7 @@ describe('a cluster with logins', () => {
     expect(await user('remove', 'alice')).toMatchObject({ code: 1, stderr: expect.stringContaining('no password') })
   })
 
-  it('changes the password for the mechanism of the command first, so that a command that is cut off can be repeated', async () => {
+  it("changes the password for the command's own mechanism first, so that an interrupted command can be repeated", async () => {
     const own = join(directory, 'chief.properties')
     const { scram } = cluster.client.admin
     await scram.set([{ user: 'chief', mechanism: 'SCRAM-SHA-512', password: 'chief-secret' }])
@@ -245,7 +245,7 @@ describe('millrace security init', () => {
     expect(after.filter((text, at) => text === before[at])).toHaveLength(1)
   })
 
-  it('makes the rest of the nodes after an attempt that was cut off', async () => {
+  it('creates the remaining nodes after an interrupted attempt', async () => {
     const made = mkdtempSync(join(directory, 'cut-'))
     const blocker = join(made, 'node-3.properties.tmp')
     mkdirSync(blocker)

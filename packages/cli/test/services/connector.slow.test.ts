@@ -104,7 +104,7 @@ describe('millrace connector', () => {
     await expect.poll(async () => (await connector('list')).stderr).toBe('There are no connectors.\n')
   })
 
-  it('shows the error of a task that has failed, and ends with 1', async () => {
+  it('shows the error of a failed task, and exits with 1', async () => {
     const settings = ['connector.class=file-sink', `file=${directory}/no/such/folder`, 'topics=notes'].flatMap(
       (one) => ['--set', one],
     )
@@ -115,7 +115,7 @@ describe('millrace connector', () => {
     expect(code).toBe(1)
   })
 
-  it('takes files with lists, and those of millrace dev', async () => {
+  it('accepts files with lists, and the connector files of millrace dev', async () => {
     const file = join(directory, 'sink.json')
     const config = { 'connector.class': 'file-sink', file: join(directory, 'out.txt'), topics: ['orders', 'payments'] }
     const create = (content: unknown) => {
@@ -164,7 +164,7 @@ describe('millrace connector', () => {
     })
   })
 
-  it('names settings without effect when it starts, and ends with 0 at a signal', async () => {
+  it('lists ineffective settings at startup, and exits with 0 on a signal', async () => {
     expect(log).toMatch(/connect\.protocol.*have no effect|have no effect.*connect\.protocol/)
     const over = ended(worker)
     worker.kill('SIGTERM')
@@ -173,7 +173,7 @@ describe('millrace connector', () => {
 })
 
 describe('millrace dev --connect', () => {
-  it('runs a worker with the connectors of a file beside the cluster, and ends both at Ctrl-C', async () => {
+  it('runs a worker with the connectors from a file, and stops it with the cluster on Ctrl-C', async () => {
     const port = await freePort()
     const [rest] = await freePorts(1)
     const file = join(directory, 'connectors.json')

@@ -18,7 +18,7 @@ async function topicsAt(url: string, cookie = ''): Promise<readonly string[] | n
   )
 }
 
-it('shows a cluster, also one that starts later or is away for a while', async () => {
+it('shows a cluster, even one that starts later or is temporarily down', async () => {
   await using cluster = await createTestCluster({ topics: { orders: {} } })
   const at = connectTo(await cluster.addApplication({ kind: 'console' }))
   await cluster.stop(1)
@@ -34,7 +34,7 @@ it('shows a cluster, also one that starts later or is away for a while', async (
   expect(await console.end()).toBe(0)
 })
 
-it('lets people log in with their users of the cluster, and shows them what these may see', async () => {
+it('lets users log in with their cluster credentials, and shows only what they may see', async () => {
   const users = { console: 'its:own', ada: 'pass:word' }
   const directory = mkdtempSync(join(tmpdir(), 'millrace-console-'))
   onTestFinished(() => rmSync(directory, { recursive: true }))

@@ -33,7 +33,7 @@ it('an append reports whose disk it has waited for', async () => {
   }
 })
 
-it('a freeze is logged, and the waits that it interrupts count for the event loop', async () => {
+it('a stall is logged, and the waits that it prolongs are attributed to the event loop', async () => {
   const partition = await VirtualPartition.created('freeze', {})
   const { cluster } = partition
   const { load, world } = cluster.broker(1).context

@@ -193,7 +193,7 @@ describe('an idempotent producer', () => {
     await eventually(() => expect(logOf(broker, 't').endOffset).toBe(2))
   })
 
-  it('that does so gets an error while the disk is full, unless the journal has the batch', async () => {
+  it('that repeats a batch with acks=1 gets an error while the disk is full, unless the journal has the batch', async () => {
     await using cluster = await withFollower('repeat-no-room')
     const broker = cluster.broker(1)
     await appendedInMemory(broker)

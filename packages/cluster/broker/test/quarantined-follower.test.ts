@@ -58,7 +58,7 @@ describe('a follower with a damaged log', () => {
   it.each([
     ['this release', false],
     ['an earlier release', true],
-  ])('is copied anew under a controller of %s', async (_, keepsAcks) => {
+  ])('is copied again under a controller of %s', async (_, keepsAcks) => {
     const cluster = await written('copied')
     const { controller } = cluster
     controller.keepsAcks = keepsAcks

@@ -266,7 +266,7 @@ describe('a throttle', () => {
       { 'follower.replication.throttled.replicas': '0:2' },
       { '': { 'follower.replication.throttled.rate': '500000' } },
     ],
-  ])('of the %s slows a copy down, until it is taken away', async (_whose, topic, rates) => {
+  ])('of the %s slows a copy down until it is removed', async (_whose, topic, rates) => {
     await using cluster = await copying('slow', topic, rates)
     await eventually(() => expect(copied(cluster)).toBeGreaterThan(0))
     await sleep(1_000)

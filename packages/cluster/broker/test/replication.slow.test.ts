@@ -202,7 +202,7 @@ describe('a new leader', () => {
     await eventually(async () => expect(await contents(first, 't')).toEqual(['0:kept', '1:after']))
   })
 
-  it('does not answer for the end of the log before its watermark has reached its epoch', async () => {
+  it('does not report the latest offset until its high watermark has reached its own epoch', async () => {
     await using cluster = await Cluster.started('latest', 2)
     await cluster.topic('t', [1, 2], { 'min.insync.replicas': '1' })
     await cluster.broker(1).produce('t', ['a'])

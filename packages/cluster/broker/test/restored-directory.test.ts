@@ -43,7 +43,7 @@ async function wholeAgain(cluster: Cluster): Promise<void> {
 }
 
 describe('a broker whose log directory was restored from an older copy', () => {
-  it('does not lead partitions that others have, because the stamp of its directory is too low', async () => {
+  it('does not lead partitions that others have, because its directory generation is too low', async () => {
     await using cluster = await restored('restored, with its stamp', '2', 'kept')
     expect(cluster.controller.partition('t')).toMatchObject({ leader: -1, isr: [], elr: [1, 3] })
     await cluster.broker(1).start()

@@ -27,7 +27,7 @@ function exhaust({ disk }: TestBroker): Shortage {
   return { refused, end: () => void Object.assign(disk, { open, openBlocking, syncDir }) }
 }
 
-it('a broker without file handles goes on by itself when there are some, and loses no record', async () => {
+it('a broker that runs out of file descriptors recovers by itself, and loses no record', async () => {
   await using cluster = await Cluster.started('handles', 1)
   await cluster.topic('t', [1], { 'segment.bytes': '1048576' })
   const broker = cluster.broker(1)

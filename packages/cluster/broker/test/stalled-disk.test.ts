@@ -160,7 +160,7 @@ describe('a broker whose disk hangs', () => {
     expect(errors).toEqual(['EAGAIN'])
   })
 
-  it('stops although the write of a stamp hangs on a disk whose journal has failed', async () => {
+  it('stops even if a generation file write hangs on a disk whose journal has failed', async () => {
     const cluster = await started('stamp', [1])
     cluster.moreLogDirs = [MORE]
     await restart(cluster, 1)
@@ -187,7 +187,7 @@ describe('a broker whose disk hangs', () => {
     expect([await answer, isReleased, replica.produced.hasStaged]).toEqual([KAFKA_STORAGE_ERROR, true, false])
   })
 
-  it('stops in good order', async () => {
+  it('shuts down cleanly', async () => {
     const cluster = await started('stop', [1, 2])
     cluster.setPersistentFault(1, HANGS)
     await cluster.stop(1)

@@ -22,7 +22,7 @@ it('readings age by the monotonic clock, and are complete once all active broker
   })
 })
 
-it('a new controller waits for most brokers, but not for good', () => {
+it('a new controller waits for most brokers, but not forever', () => {
   let nowUs = 0
   const readings = new ClockReadings({ monotonicUs: () => nowUs, wallMs: () => 0 }, 1)
   readings.record(1, { nodeId: 1, wallMs: 0, establishedMs: null })

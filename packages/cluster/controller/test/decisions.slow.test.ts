@@ -419,7 +419,7 @@ describe('a controller that loses leadership', () => {
     expect(broker.forward(CreateTopicsApi, 7, creation('lost')).response?.topics[0]?.errorCode).toBe(0)
   })
 
-  test('has the broker repeat what changes nothing, although the response depends on uncommitted decisions', () => {
+  test('lets the broker retry a request that changes nothing, even if its response depends on uncommitted decisions', () => {
     const { cluster, brokers } = Cluster.led([1])
     const [broker] = brokers as [FakeBroker]
     cluster.quorum.delayMs = null

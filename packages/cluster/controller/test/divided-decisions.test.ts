@@ -105,7 +105,7 @@ describe('a controller that takes over in the middle of a decision', () => {
     expect(leaders(cluster)).toEqual(all(1))
   })
 
-  test('continues a fencing, which therefore ends although no controller lasts for all of it', () => {
+  test('resumes a fencing, so that it completes even if no single controller lasts long enough', () => {
     const { cluster } = large([1, 2, 3])
     const progress = Array.from({ length: 3 }, () => {
       cluster.quorum.delayMs = null
@@ -281,7 +281,7 @@ describe('nodes of an older release', () => {
     return { cluster, broker }
   }
 
-  test('keep decisions whole until the last of them is upgraded', () => {
+  test('prevent split decisions until the last of them is upgraded', () => {
     const { cluster, brokers } = Cluster.led([1])
     const old = brokers[0] as FakeBroker
     old.createTopic(

@@ -45,7 +45,7 @@ function beat(harness: ShardHarness, memberId: string, memberEpoch = 0): Consume
 }
 
 describe('the description of a group', () => {
-  test('without an id is refused to those who ask for a consumer group, as Kafka does', () => {
+  test('is refused by ConsumerGroupDescribe if the group id is empty, as in Kafka', () => {
     const harness = new ShardHarness()
     expect(describeConsumer(harness, '').error).toBe(ErrorCode.INVALID_GROUP_ID)
     expect(describeGroup(harness, '').error).toBe(ErrorCode.GROUP_ID_NOT_FOUND)
@@ -72,7 +72,7 @@ describe('the description of a group', () => {
     })
   })
 
-  test('contains the assignments before a rebalance until it is completed, without metadata', () => {
+  test('contains the previous assignments, without metadata, until a rebalance completes', () => {
     const harness = new ShardHarness()
     harness.stable(1)
     harness.joinNew()

@@ -51,7 +51,7 @@ test('returns each due group once, the earliest first, by its earliest noted tim
   )
 })
 
-test('keeps nothing of groups that come and go, however late they would have been due', () => {
+test('retains no entries for removed groups, however late they were due', () => {
   const due = new DueGroups()
   for (let at = 0; at < 10; at++) due.schedule(`lasting-${at}`, 2000 - at)
   for (let at = 0; at < 10_000; at++) {

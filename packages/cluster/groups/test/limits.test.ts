@@ -54,7 +54,7 @@ test('the topic names in the subscription of a member have at most 250,000 chara
   expect([10_000, 10_001].map(errorOf)).toEqual([ErrorCode.NONE, ErrorCode.INVALID_REQUEST])
 })
 
-test('a coordinator knows how much clients have sent about the members of a group', () => {
+test("a coordinator tracks the size of a group's member metadata", () => {
   const harness = new ShardHarness()
   const { memberId, generation } = harness.joinNew({ protocols: protocolsOf(2, 1000) }).response
   expect(harness.shard.group('g')?.memberBytes).toBe(2004)
@@ -66,7 +66,7 @@ test('a coordinator knows how much clients have sent about the members of a grou
   expect(harness.shard.group('h')?.memberBytes).toBe(10)
 })
 
-test('of the reasons that clients give for rebalances only the beginnings take memory', () => {
+test('long rebalance reasons are truncated and do not stay in memory', () => {
   setFlagsFromString('--expose-gc')
   const collect = runInNewContext('gc') as () => void
   const megabytes = (): number => {

@@ -59,7 +59,7 @@ test('a new coordinator matches the regular expressions of its groups in many ti
   expect(harness.log).toHaveLength(written)
 })
 
-test('the list of names has every topic once, and at most as many deleted ones', () => {
+test('the name list has every topic once, and no more deleted topics than live topics', () => {
   const random = new SeededRandom(process.env['MILLRACE_SEED'] ?? '1')
   const topics = new Topics()
   const list = new TopicNames(topics)

@@ -3,7 +3,7 @@ import { RegexResolution } from '../src/regex/resolution.ts'
 import type { TopicNames } from '../src/regex/topic-names.ts'
 import { TopicPattern } from '../src/regex/topic-pattern.ts'
 
-test('a list of topic names is a pattern, and what would take seconds is not', () => {
+test('a long list of topic names is a valid pattern, but a pattern that takes seconds to match is not', () => {
   const names = Array.from({ length: 200 }, (_, at) => `orders-region-${at}-v1`)
   const list = TopicPattern.compile(names.join('|'))
   expect(list instanceof TopicPattern && list.matches('orders-region-77-v1')).toBe(true)

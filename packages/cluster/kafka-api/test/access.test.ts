@@ -181,7 +181,7 @@ test('only the allowed part of a request is forwarded to the controller', () => 
   ])
 })
 
-test('until a node has read the metadata log it decides nothing, but says which versions it has', () => {
+test('until a node has read the metadata log, it serves only ApiVersions', () => {
   const { broker, connect } = controlled([['allow', Operation.DESCRIBE, 'open']])
   broker.image.addBroker(1, { incarnationId: 'an earlier process AA' })
   const client = connect()

@@ -114,7 +114,7 @@ test('a page of DescribeTopicPartitions has 2,000 partitions, whatever the clien
   expect(ask(first.nextCursor)).toEqual({ count: 1, nextCursor: null })
 })
 
-test('fetch sessions are 1,000, with 300,000 partitions together', () => {
+test('there are at most 1,000 fetch sessions, with 300,000 partitions in total', () => {
   const create = (count: number, partitions: number): number => {
     const sessions = new FetchSessionCache(testWorld(), sessionSlots(new Map()))
     for (let at = 0; at < count; at++) sessions.create({ partitions, usesTopicIds: true })
@@ -134,7 +134,7 @@ test('a compressed batch is checked up to 32 MiB of records, or max.message.byte
   expect([32 * MIB, 33 * MIB].map(errorOf)).toEqual([ErrorCode.NONE, ErrorCode.MESSAGE_TOO_LARGE])
 })
 
-test('a thousand topics at a time are created because clients asked for them', () => {
+test('at most a thousand topics are auto-created at a time', () => {
   const { broker, connect } = harness()
   const client = connect()
   const topics = Array.from({ length: 1100 }, (_, at) => ({ name: `topic-${at}`, topicId: ZERO_UUID }))
@@ -146,7 +146,7 @@ test('a thousand topics at a time are created because clients asked for them', (
   expect([broker.controller.requests.length, request.topics.length]).toEqual([1, 1000])
 })
 
-test('the coordinator learns how much it would keep of a member before it takes the member', () => {
+test("the coordinator is told a member's size before it admits the member", () => {
   const { client, groups } = groupHarness()
   const kept: (number | undefined)[] = []
   const ask = groups.submit.bind(groups)
@@ -175,7 +175,7 @@ test('the coordinator learns how much it would keep of a member before it takes 
   expect(kept).toEqual([1005, 500, 10])
 })
 
-test('of a client id the first 1,000 characters count', () => {
+test('a client id is truncated to 1,000 characters', () => {
   const { client, groups } = groupHarness()
   const idFor = (clientId: string): string => {
     client.clientId = clientId
@@ -196,7 +196,7 @@ test('of a client id the first 1,000 characters count', () => {
   expect([1000, 1001, 30_000].map((length) => idFor('c'.repeat(length)).length)).toEqual([1000, 1000, 1000])
 })
 
-test('the log has the beginnings of long names only', () => {
+test('long names are truncated in the log', () => {
   const { world, connect } = harness()
   const topics = Array.from({ length: 20 }, () => ({
     name: 'n'.repeat(20_000),

@@ -32,7 +32,7 @@ const transaction = (transactionalId: string, partitions: number) => ({
   partitions: [{ topic: 't', partitions: Array.from({ length: partitions }, (_, at) => at) }],
 })
 
-describe('what a request names many times is asked for once', () => {
+describe('duplicate names in a request are looked up only once', () => {
   test('in DescribeGroups and ConsumerGroupDescribe', () => {
     const { client, groups } = groupHarness()
     client.send(DescribeGroupsApi, 5, { groups: many('g'), includeAuthorizedOperations: false })
@@ -85,7 +85,7 @@ function exhaust(listener: KafkaListener): () => void {
   return () => responseBudget.release(bytes)
 }
 
-describe('an answer has a limit, and clients ask again for the rest', () => {
+describe('responses have a size limit, and clients request the rest again', () => {
   const member = {
     memberId: 'm',
     groupInstanceId: null,

@@ -17,7 +17,7 @@ function openLog(scope: 'followed' | 'all') {
   return { clock, requests, send }
 }
 
-it('only a followed client is logged, and only for its time', () => {
+it('only a followed client is logged, and only for the requested duration', () => {
   const { clock, requests, send } = openLog('followed')
   requests.follow('billing', 5_000)
   clock.nowUs = 4_999_999

@@ -123,7 +123,7 @@ describe('the entry tail', () => {
     expect([tail.firstIndex, tail.length, tail.bytes]).toEqual([0, 0, 0])
   })
 
-  it('keeps no more of a buffer than the payload, and counts what a small entry takes', () => {
+  it('retains only the payload of a larger buffer, and counts the overhead of small entries', () => {
     const tail = new EntryTail()
     tail.push(entry(1, 1))
     expect(tail.get(1)?.payload.buffer.byteLength).toBe('entry 1'.length)

@@ -369,7 +369,7 @@ describe('a voter', () => {
     expect(receive(machine, one, { kind: 'timeoutNow', term: 3 })).toMatchObject({ role: 'learner', term: 3 })
   })
 
-  it('with a stalled disk leaves five election timeouts to the others', () => {
+  it('with a stalled disk waits five extra election timeouts before it campaigns', () => {
     const machine = follower()
     machine.step({ kind: 'disk', stalled: true })
     expect([ticksUntilPreVote(follower()), ticksUntilPreVote(machine)]).toEqual([10, 60])

@@ -166,7 +166,7 @@ describe('a follower of a compacted log', () => {
     expect(restarts).toBeGreaterThan(SEEDS.length / 4)
   })
 
-  it('never begins anew while it makes progress', () => {
+  it('never starts over while it makes progress', () => {
     for (const seed of SEEDS.slice(0, 10))
       expect(purging(new Draw(new SeededRandom(`${seed}`)), false).restarts).toBe(0)
   })
@@ -191,7 +191,7 @@ describe('a follower of a compacted log', () => {
     expect([pair.restarts, pair.follower.log.endOffset]).toEqual([0, 3])
   })
 
-  it('begins anew if it ends where the leader begins, because the marker of its open transaction may be gone', () => {
+  it('starts over if it ends where the leader begins, because the marker of its open transaction may be gone', () => {
     const log = new CompactedLog()
     log.append(['+a', '+b', '-b'].map((value) => ({ epoch: 1, value })))
     log.purge(Infinity)
@@ -229,7 +229,7 @@ function copyOf(history: readonly number[], draw: Draw): readonly number[] {
 }
 
 describe('a follower of an older copy', () => {
-  it('keeps its log exactly if that is the newer one, whatever its high watermark is', () => {
+  it("keeps its log if and only if it is newer than the leader's, whatever its high watermark is", () => {
     for (const seed of SEEDS) {
       const draw = new Draw(new SeededRandom(`${seed}`))
       const history = Array.from({ length: 8 }, () => draw.between(1, 4)).sort((a, b) => a - b)
@@ -244,14 +244,14 @@ describe('a follower of an older copy', () => {
     }
   })
 
-  it('defends records of epochs that lie between two losses', () => {
+  it('keeps records of epochs that lie between two lossy elections', () => {
     const state = { lastNonIsrElectionEpoch: 9, lostEpochs: { from: 0, to: 9 }, keptEpochs: [{ from: 2, to: 7 }] }
     const pair = new Pair([logOf([3]), logOf([3, 3])], state, 2)
     pair.exchange(0)
     expect(pair.verdict).toBe('reported')
   })
 
-  it('does not overrule the leader that has replaced it, with overruled records that it has committed itself', () => {
+  it('does not use its own discarded records to depose the leader that replaced it', () => {
     const pair = new Pair(
       [logOf([1, 2]), logOf([1, 1])],
       { lastNonIsrElectionEpoch: 9, lostEpochs: { from: 7, to: 9 } },

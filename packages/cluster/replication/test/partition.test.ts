@@ -507,7 +507,7 @@ describe('when tombstones are purged', () => {
     expect(purged().step(followAt(3)).send).toEqual([{ ...acceptedFrom(0)(7), to: 2 }])
   })
 
-  it('a follower that has missed them is no new copy, even if it was accepted before or ends at the log start', () => {
+  it('a follower that has missed them is not a fresh copy, even if it was accepted before or ends at the log start', () => {
     const log = logWith([2, 2, 2, 2], { purgedEnd: 3 })
     log.advanceLogStart(2)
     const machine = leaderWith(log)
@@ -550,7 +550,7 @@ describe('when tombstones are purged', () => {
     })
   })
 
-  it('a follower learns how far', () => {
+  it("a follower adopts the leader's purge offset", () => {
     expect(respond(logWith([]), {}, acceptedFrom(0, { purgedEnd: 3 })).adoptPurge).toBe(3)
   })
 })
@@ -670,7 +670,7 @@ describe('a leader that has lost both followers', () => {
     expect(offers(isolated(2), 3e6)).toEqual([{ tick: 4, to: [2, 3] }])
   })
 
-  it('keeps the partition if it is enough alone, if they are too few, or if one is back', () => {
+  it('keeps the partition if it meets min.insync.replicas alone, if they are too few, or if one is back', () => {
     const reached = isolated(2)
     reached.step(followOf(2, 7))
     expect([offers(isolated(1)), offers(isolated(3)), offers(reached)]).toEqual([[], [], []])

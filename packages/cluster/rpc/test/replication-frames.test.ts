@@ -78,7 +78,7 @@ test('appends, progress and acks are written as declared, and read without the d
   for (const decode of declared) expect(decode).not.toHaveBeenCalled()
 })
 
-test('all bytes have the result or the error that the declarations give', () => {
+test('the fast decoders give the same result or error as the declarations for any bytes', () => {
   for (let round = 0; round < ROUNDS; round++) {
     const leader = leaderFrame()
     const [own, declared] = [Buffer.concat(encodeLeaderFrame(leader)), Buffer.from(LeaderFrame.encode(leader))]

@@ -15,7 +15,7 @@ function limitsOf(groups: string[], mounts: string[], files: Record<string, stri
 }
 
 describe('the limits of control groups', () => {
-  it('are those of a container with version 2', () => {
+  it('are read in a container with cgroup v2', () => {
     const files = { 'memory.max': '536870912', 'memory.high': 'max', 'cpu.max': '150000 100000' }
     expect(limitsOf(['0::/'], [unified('/')], files)).toEqual({ memoryBytes: 2 ** 29, cores: 1.5 })
   })
@@ -32,7 +32,7 @@ describe('the limits of control groups', () => {
     expect(limitsOf(['0::/pod/node'], [unified('/')], files)).toEqual({ memoryBytes: 2000, cores: 2 })
   })
 
-  it('are those of a container with version 1, which sees only its own group', () => {
+  it('are read in a container with cgroup v1, which sees only its own group', () => {
     const groups = ['5:cpuset:/', '4:memory:/pod/a\\x2db', '3:cpu,cpuacct:/pod/a\\x2db', '0::/']
     const root = '/pod/a\\134x2db'
     const mounts = [
@@ -50,7 +50,7 @@ describe('the limits of control groups', () => {
     expect(limitsOf(groups, mounts, files)).toEqual({ memoryBytes: 4096, cores: 0.5 })
   })
 
-  it('are none where no group has one, where the mounted group is another one, and on other systems', () => {
+  it('are absent if no group sets a limit, if a different group is mounted, or on other operating systems', () => {
     const none = { memoryBytes: null, cores: null }
     const files = {
       'memory/memory.limit_in_bytes': NO_LIMIT,

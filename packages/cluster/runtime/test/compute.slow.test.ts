@@ -11,7 +11,7 @@ holdTo(
 )
 
 test.each(['gzip', 'zstd'] as const)(
-  'more concurrent %s calls than threads all return their own result or error',
+  'each %s call returns its own result or error when there are more calls than threads',
   async (codec) => {
     const sizes = Array.from({ length: 20 }, (_, at) => 1000 + at)
     const inflated = sizes.map((size, at) => {

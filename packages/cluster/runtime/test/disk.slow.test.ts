@@ -61,7 +61,7 @@ describe('NodeDisk', () => {
   })
 
   test.skipIf(process.platform !== 'linux')(
-    'finds the mount point of a path, also of one that does not exist',
+    'finds the mount point of a path, even if the path does not exist',
     async () => {
       const disk = new NodeDisk()
       const mountPoint = (path: string): Promise<string> =>

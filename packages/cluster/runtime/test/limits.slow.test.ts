@@ -40,7 +40,7 @@ async function closedOf(count: number): Promise<number> {
   return closed + (last.closed ? 1 : 0)
 }
 
-test('a listener has 1,000 unfinished handshakes of TLS, and closes one connection for the next', async () => {
+test('a listener allows 1,000 pending TLS handshakes, and closes a connection when another arrives', async () => {
   const log = new MemoryLogger()
   const settings = tlsSettings(store('keystore', 'PEM', node.path), store('truststore', 'PEM', ca.path))
   const streams = await new NodeTls(log, new RateLimitedLog(log, new SystemClock())).streams(settings)
@@ -50,7 +50,7 @@ test('a listener has 1,000 unfinished handshakes of TLS, and closes one connecti
   expect(JSON.stringify(log.lines)).toContain('1000 connections have not finished their handshakes')
 })
 
-test('the port for nodes has 2,048 connections, and closes the next one', async () => {
+test('the peer port accepts 2,048 connections, and closes the next one', async () => {
   await listen((done) => new GrpcPeers().listen(at, () => ({ refused: 'nobody' }), done))
   expect(await closedOf(2048)).toBe(1)
 })

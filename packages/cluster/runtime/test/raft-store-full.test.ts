@@ -23,7 +23,7 @@ it.each([
   ['No space left on device', 'is full; writes are blocked', 'has space again'],
   ['Too many open files', 'out of file descriptors', 'file descriptors again'],
   ['Cannot allocate memory', 'out of memory', 'memory again'],
-])('a write waits during a shortage, and is complete after it: %s', async (problem, began, ended) => {
+])('a write waits during a resource shortage, and completes afterwards: %s', async (problem, began, ended) => {
   const directory = temporaryDirectory()
   const log = new MemoryLogger()
   const stores = new LevelStoreFactory({ timers: withoutDelays(), log })

@@ -57,7 +57,7 @@ describe.each(['without TLS', 'with TLS'])('an accepted socket %s', (kind) => {
     expect(await readAll(await accept(), () => random.below(3) === 0)).toMatchObject({ isIntact: true, whilePaused: 0 })
   })
 
-  test('uses data events in a version of Node with other internals', async () => {
+  test("falls back to data events if Node's internals differ", async () => {
     const socket = await accept()
     Object.assign((socket as unknown as { _handle: object })._handle, { useUserBuffer: undefined })
     const { isIntact, copiedChunks } = await readAll(socket)

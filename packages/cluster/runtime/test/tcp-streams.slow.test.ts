@@ -62,7 +62,7 @@ function client(options: { allowHalfOpen?: boolean } = {}): Socket {
   return socket
 }
 
-test('a client that ends its half receives everything written before, then the end', async () => {
+test('a client that half-closes still receives all earlier writes, then the end of the stream', async () => {
   const socket = client({ allowHalfOpen: true })
   let received = ''
   let ended = false
@@ -75,7 +75,7 @@ test('a client that ends its half receives everything written before, then the e
   expect(received).toBe('')
 })
 
-test('an answer is sent although the client has ended its half', async () => {
+test('a response is sent even if the client has half-closed', async () => {
   const socket = client({ allowHalfOpen: true })
   await untilReal(() => accepted.length === 1, 'the connection')
   const [handler] = accepted

@@ -73,7 +73,7 @@ describe('the log of a process', () => {
     expect(plain[1]).toMatch(/^\S+ ERROR failed error="no luck"\n {4}Error: no luck\n {8}at /)
   })
 
-  test('has nothing in it that a terminal obeys', () => {
+  test('contains no terminal control sequences', () => {
     const text = 'a\u001b[2J\u009b2J\u007f\u202eb\nc'
     const written = [true, false].map((pretty) => {
       const lines: string[] = []

@@ -15,13 +15,16 @@ describe('a log with random operations and crashes', () => {
     expect(run.crashes).toBeGreaterThan(0)
   })
 
-  it.each(Array.from({ length: seeds }, (_, i) => first + i))('keeps them by the rules of Windows, seed %i', (seed) => {
-    using _ = shortTurnsFor(seed)
-    const run = new Scenario(seed)
-    run.opened.world.disk.openFilesBlockRenames = true
-    run.run(250)
-    expect(run.crashes).toBeGreaterThan(0)
-  })
+  it.each(Array.from({ length: seeds }, (_, i) => first + i))(
+    'keeps all durable records with Windows file semantics, seed %i',
+    (seed) => {
+      using _ = shortTurnsFor(seed)
+      const run = new Scenario(seed)
+      run.opened.world.disk.openFilesBlockRenames = true
+      run.run(250)
+      expect(run.crashes).toBeGreaterThan(0)
+    },
+  )
 
   it.each(Array.from({ length: 2 * seeds }, (_, i) => first + i))('keeps large and small appends, seed %i', (seed) => {
     using _ = largeAppendsFor(seed)
@@ -30,13 +33,10 @@ describe('a log with random operations and crashes', () => {
     expect(run.crashes).toBeGreaterThan(0)
   })
 
-  it.each(Array.from({ length: seeds }, (_, i) => first + i))(
-    'keeps a large state of its observer, seed %i',
-    (seed) => {
-      using _ = overrideLimits(MANY_SNAPSHOTS)
-      const run = new Scenario(seed, [], LargeBatchList)
-      run.run(250)
-      expect(run.crashes).toBeGreaterThan(0)
-    },
-  )
+  it.each(Array.from({ length: seeds }, (_, i) => first + i))('keeps a large observer state, seed %i', (seed) => {
+    using _ = overrideLimits(MANY_SNAPSHOTS)
+    const run = new Scenario(seed, [], LargeBatchList)
+    run.run(250)
+    expect(run.crashes).toBeGreaterThan(0)
+  })
 })

@@ -43,7 +43,7 @@ function lines(batches: readonly Uint8Array[]): string[] {
   )
 }
 
-describe("a log of Apache Kafka's", () => {
+describe('a log written by Apache Kafka', () => {
   it('is opened with its offsets, epochs and topic id, and has the same records as in kcat', () => {
     const world = kafkaWorld(1)
     const log = openKafka(world)

@@ -63,7 +63,7 @@ describe('a transactional id', () => {
     expect(startMs()).toBe(-1)
   })
 
-  test('keeps its epoch with an old client, and answers a repeated end the same', () => {
+  test('keeps its epoch with an old client, and gives a repeated EndTxn the same response', () => {
     const coordinator = new Coordinator()
     const producer = coordinator.init()
     coordinator.add(producer, ORDERS, false)
@@ -75,7 +75,7 @@ describe('a transactional id', () => {
     expect(coordinator.add(producer, ORDERS, false)).toBe(NONE)
   })
 
-  test('answers a repeated commit the same, also from another coordinator', () => {
+  test('gives a repeated commit the same response, even after a coordinator change', () => {
     const coordinator = new Coordinator()
     const producer = coordinator.init()
     coordinator.add(producer)
@@ -87,7 +87,7 @@ describe('a transactional id', () => {
     expect(coordinator.end(producer, false).error).toBe(INVALID_TXN_STATE)
   })
 
-  test('does not end its next transaction when a commit of the one before arrives late', () => {
+  test('does not end its next transaction when the previous commit arrives late', () => {
     const coordinator = new Coordinator()
     const producer = coordinator.init()
     coordinator.add(producer)
@@ -111,7 +111,7 @@ describe('a transactional id', () => {
     expect(coordinator.end(producer, false)).toEqual(next)
   })
 
-  test('fences the instance before, and aborts its transaction', () => {
+  test('fences the previous instance, and aborts its transaction', () => {
     const coordinator = new Coordinator()
     const old = coordinator.init()
     coordinator.add(old)
@@ -314,7 +314,7 @@ test('a producer that another instance has fenced gets no epoch while its transa
   expect(coordinator.init(old).error).toBe(PRODUCER_FENCED)
 })
 
-test('a commit whose answer was lost is recognized in a record of an earlier version', () => {
+test('a retried commit is recognized from a record written by an older release', () => {
   const coordinator = new Coordinator()
   const producer = coordinator.init()
   coordinator.add(producer)
@@ -372,7 +372,7 @@ describe('a transaction', () => {
     expect(coordinator.end(producer, false)).toMatchObject({ error: NONE, producerEpoch: 1 })
   })
 
-  test('has its markers asked for again until they are written, and is completed once', () => {
+  test('has its markers requested again until they are written, and is completed once', () => {
     const coordinator = new Coordinator()
     const producer = coordinator.init()
     coordinator.add(producer)

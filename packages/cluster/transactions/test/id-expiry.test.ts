@@ -2,7 +2,7 @@ import { overrideLimits } from '@millrace/base'
 import { expect, test } from 'vitest'
 import { CONFIG, Coordinator, SECOND } from './coordinator.ts'
 
-test('many transactional ids expire in several ticks, which are due at once', () => {
+test('many transactional ids expire over several back-to-back ticks', () => {
   using _ = overrideLimits({ offsetExpiryChanges: 10 })
   const { machine, nowMs } = new Coordinator()
   machine.loaded(nowMs)

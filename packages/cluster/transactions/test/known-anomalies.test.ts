@@ -38,7 +38,7 @@ describe('a request that arrives late', () => {
     expect(coordinator.end(producer, false, false).error).toBe(INVALID_TXN_STATE)
   })
 
-  test('with records of a transaction that has timed out writes nothing, and holds nobody back', () => {
+  test('with records of a timed-out transaction writes nothing, and blocks no consumer', () => {
     const coordinator = new Coordinator()
     const producer = coordinator.init(undefined, 5 * SECOND)
     coordinator.add(producer)
@@ -95,7 +95,7 @@ describe('the coordinator', () => {
   })
 
   test.each([true, false])(
-    'does not ask again for the markers of a transaction that has ended (epoch for each: %s), although its answers wait for records of others',
+    "does not request the markers of an ended transaction again (epoch per transaction: %s), even if its responses wait for other ids' records",
     (raisesEpoch) => {
       const coordinator = new Coordinator()
       const producer = coordinator.init()
@@ -186,7 +186,7 @@ describe('the coordinator', () => {
   })
 
   test.each([YEAR, -YEAR])(
-    'keeps transactions and transactional ids when its clock was wrong by %i ms at the start, and is set right',
+    'keeps transactions and transactional ids when its clock starts off by %i ms and is then corrected',
     (wrongMs) => {
       const coordinator = new Coordinator()
       const producer = coordinator.init()
@@ -211,7 +211,7 @@ describe('the coordinator', () => {
     },
   )
 
-  test('keeps transactions and transactional ids of a coordinator whose clock was late until it died', () => {
+  test('keeps the transactions and transactional ids of a coordinator whose clock was behind until it died', () => {
     const coordinator = new Coordinator()
     const producer = coordinator.init()
     coordinator.nowMs += YEAR
@@ -288,7 +288,7 @@ describe('the coordinator', () => {
 })
 
 describe('a replica', () => {
-  test('that takes over knows a repeated batch from replication, and answers with its offset', () => {
+  test('that becomes leader recognizes the retry of a replicated batch, and responds with its offset', () => {
     const follower = new ProducerStates()
     follower.appended(batch({ baseOffset: 40, lastOffsetDelta: 9, transactional: true }), NOW)
     const repeated = batch({ lastOffsetDelta: 9, transactional: true })

@@ -111,7 +111,7 @@ describe('of the many producers in an old log', () => {
     expect(loaded.check(last, 'client').outcome).toBe('duplicate')
   })
 
-  test('one step expires only some', () => {
+  test('a single expiry step removes only some of them', () => {
     using _ = overrideLimits({ producerStepEntries: 100 })
     const states = month()
     sizeAfter(states, 0)
@@ -119,7 +119,7 @@ describe('of the many producers in an old log', () => {
     expect(states.size).toBe(2900)
   })
 
-  test('an increment has only the one that has written since', () => {
+  test('an incremental snapshot has only the producer that has written since', () => {
     const states = month()
     states.appended(batch({ producerId: 1500, baseSequence: 1, baseOffset: 3000 }))
     const step = states.snapshotInSteps(3000, continueCrc32c).next()

@@ -53,7 +53,7 @@ describe('InitProducerId without a transactional id', () => {
     expect(initIdempotentProducer(nobody, ids)).toEqual({ error: ErrorCode.NONE, producerId: 41, producerEpoch: 0 })
   })
 
-  test('returns a new id also when the producer sends its current one, as Apache Kafka does', () => {
+  test('returns a new id even if the producer sends its current one, as Apache Kafka does', () => {
     const ids = new ProducerIds()
     ids.add(40, 2)
     const answer = initIdempotentProducer({ producerId: 12, producerEpoch: 3 }, ids)

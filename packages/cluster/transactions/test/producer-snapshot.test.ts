@@ -127,7 +127,7 @@ describe('a damaged snapshot is refused', () => {
     }
   })
 
-  test('with any missing end', () => {
+  test('when it is truncated anywhere', () => {
     for (let length = 0; length < KAFKAS.length; length++)
       expect(() => load(KAFKAS.subarray(0, length))).toThrow(DecodeError)
     for (let length = 10; length < KAFKAS.length; length++)

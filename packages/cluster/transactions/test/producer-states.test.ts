@@ -312,14 +312,14 @@ describe('inactive producers', () => {
     expect(states.expire(NOW + 100, 100)).toBe(2)
   })
 
-  test('of a snapshot have the full time once more if their timestamps are old', () => {
+  test('from a snapshot get the full expiration time again if their timestamps are old', () => {
     const states = ProducerStates.load(following([{ maxTimestamp: 5 }]).snapshot(crc32c), 1, crc32c)
     expect(states.expire(NOW, 100)).toBe(0)
     expect(states.expire(NOW + 99, 100)).toBe(0)
     expect(states.expire(NOW + 100, 100)).toBe(1)
   })
 
-  test('expire by the clock that is asked, whatever the wall clock was at the write', () => {
+  test('expire by the clock passed to expire, whatever the wall clock was at the write', () => {
     const states = new ProducerStates()
     states.appended(batch({}))
     expect(states.expire(NOW, 100)).toBe(0)

@@ -67,7 +67,7 @@ test('whichever batches are refused, a producer with five in flight writes all i
   )
 })
 
-test('a producer that has expired continues at once, but not before a batch of it that was refused', () => {
+test('an expired producer continues without a retry, but cannot skip one of its refused batches', () => {
   const leader = new Leader()
   leader.forget(7, 8)
   expect(leader.send(500)).toBe(ErrorCode.NONE)
@@ -97,7 +97,7 @@ test('a serial producer continues in a partition that knows only a marker of it'
   expect([check(500), check(500), check(502), check(501)]).toEqual(['accepted', 'staged', 'refused', 'accepted'])
 })
 
-test('a producer of which a partition knows only a marker retries once, also if it had expired before', () => {
+test('a producer that is known only from a marker retries once, even if it had expired before', () => {
   const leader = new Leader()
   leader.forget(7)
   leader.mark()

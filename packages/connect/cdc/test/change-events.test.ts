@@ -67,7 +67,7 @@ describe('change events', () => {
     expect(one?.key?.schema).toBe(other?.key?.schema)
   })
 
-  it('allow a null that is older than the rule that the column has none', () => {
+  it('allow a null that was written before the column became NOT NULL', () => {
     const table = eventsOf({}).table(ORDERS)
     const amountOf = (amount: number | null): unknown => {
       const [record] = table.records(change({ operation: 'c', after: { ...ROW, amount } }))
@@ -78,14 +78,14 @@ describe('change events', () => {
     expect([5, null, 6].map(amountOf)).toEqual([5, null, 6])
   })
 
-  it('have zero for an old decimal that the log lacks, with the digits of its column', () => {
+  it("use zero, at the column's scale, for a decimal missing from the before image", () => {
     const total = { name: 'total', schema: { type: 'string' }, type: { name: 'numeric', scale: 2 } } as const
     const table = eventsOf({}).table({ ...ORDERS, columns: [...ORDERS.columns, total] })
     const [deletion] = table.records(change({ operation: 'd', before: { id: 1 } }))
     expect(deletion?.value.value).toMatchObject({ before: { id: 1, total: '0.00' } })
   })
 
-  it('end a deletion with a tombstone, which alone moves the offset', () => {
+  it('follow a delete with a tombstone, and only the tombstone advances the offset', () => {
     const records = recordsOf({}, { operation: 'd', before: { id: 1 } })
     expect(records.map(shown)).toEqual([
       [{ id: 1 }, ['d', { id: 1, note: null, amount: 0 }, null]],
@@ -96,7 +96,7 @@ describe('change events', () => {
     expect(recordsOf({ 'tombstones.on.delete': 'false' }, { operation: 'd', before: ROW })).toHaveLength(1)
   })
 
-  it('show a new key as a deletion, a tombstone and a new row', () => {
+  it('represent a key change as a delete, a tombstone and a create', () => {
     const records = recordsOf({}, { operation: 'u', before: { id: 7 }, after: ROW })
     expect(records.map(shown)).toEqual([
       [{ id: 7 }, ['d', { id: 7, note: null, amount: 0 }, null]],
@@ -111,14 +111,14 @@ describe('change events', () => {
     expect(records.map(({ sourceOffset }) => sourceOffset)).toEqual([{ lsn: 1 }, { lsn: 1 }, { lsn: 2 }])
   })
 
-  it('keep an update with the same key as it is', () => {
+  it('do not split an update that keeps its key', () => {
     const before = { ...ROW, note: 'old' }
     expect(recordsOf({}, { operation: 'u', before, after: ROW }).map(shown)).toEqual([[{ id: 1 }, ['u', before, ROW]]])
     const unchanged = { 'skip.messages.without.change': 'true', 'column.exclude.list': 'public.orders.note' }
     expect(recordsOf(unchanged, { operation: 'u', before, after: ROW })).toEqual([])
   })
 
-  it('leave truncations out unless they are asked for', () => {
+  it('omit truncations unless they are enabled', () => {
     expect(recordsOf({}, { operation: 't' })).toEqual([])
     expect(recordsOf({ 'skipped.operations': 'none' }, { operation: 't' }).map(shown)).toEqual([
       [null, ['t', null, null]],
@@ -145,8 +145,8 @@ describe('change events', () => {
   })
 })
 
-describe('the choice of tables and columns', () => {
-  it('compares whole names, in upper or lower case', () => {
+describe('table and column filters', () => {
+  it('match whole names, ignoring case', () => {
     const events = eventsOf({ 'table.include.list': 'public\\.ord.*, (.*).USERS' })
     expect(events.includes(['public', 'orders'])).toBe(true)
     expect(events.includes(['other', 'users'])).toBe(true)
@@ -154,14 +154,14 @@ describe('the choice of tables and columns', () => {
     expect(eventsOf({ 'table.exclude.list': 'public.orders' }).includes(['public', 'orders'])).toBe(false)
   })
 
-  it('leaves columns out of values, never out of keys', () => {
+  it('exclude columns from values, but never from keys', () => {
     const [record] = recordsOf({ 'column.include.list': 'public.orders.note' }, { operation: 'c', after: ROW })
     expect(record?.key?.value).toEqual({ id: 1 })
     expect(record?.value.value).toMatchObject({ after: { note: 'new' } })
     expect(record?.value.schema?.fields?.[1]?.schema.fields?.map(({ name }) => name)).toEqual(['note'])
   })
 
-  it('takes keys from message.key.columns, in their order', () => {
+  it('take keys from message.key.columns, in the listed order', () => {
     const keys = { 'message.key.columns': 'public.orders:note,id;other.(.*):id' }
     expect(Object.entries(recordsOf(keys, { operation: 'c', after: ROW })[0]?.key?.value as object)).toEqual([
       ['note', 'new'],
@@ -178,7 +178,7 @@ describe('masks', () => {
     return event?.after.note
   }
 
-  it('replace text by stars, also where there is none', () => {
+  it('replace text and nulls with asterisks', () => {
     expect(noteOf({ 'column.mask.with.3.chars': 'public.orders.note' }, 'secret')).toBe('***')
     expect(noteOf({ 'column.mask.with.3.chars': 'public.orders.note' }, null)).toBe('***')
     expect(noteOf({ 'column.truncate.to.2.chars': 'public.orders.note' }, 'secret')).toBe('se')
@@ -196,7 +196,7 @@ describe('masks', () => {
     expect(noteOf({ [key.replace('v2.', '')]: 'public.orders.note' }, 'secret')).toBe('af62dd5d234acfc6731e')
   })
 
-  it('leave the placeholder of a value as it is that the database has not sent', () => {
+  it('leave the placeholder for an unavailable value unchanged', () => {
     const marker = '__debezium_unavailable_value'
     for (const key of ['column.truncate.to.3.chars', 'column.mask.hash.v2.SHA-256.with.salt.pepper']) {
       expect(noteOf({ [key]: 'public.orders.note' }, marker)).toBe(marker)
@@ -229,11 +229,11 @@ describe('masks', () => {
   })
 })
 
-describe('the check of a configuration', () => {
+describe('configuration validation', () => {
   const problemsOf = (properties: Properties): readonly string[] =>
     eventProblems(parsed({ 'topic.prefix': 'shop', ...properties }), properties).map(({ key }) => key)
 
-  it('knows the keys whose names are not fixed', () => {
+  it('accepts keys with variable names', () => {
     const rules = [
       'column.mask.with.8.chars',
       'column.truncate.to.20.chars',
@@ -244,7 +244,7 @@ describe('the check of a configuration', () => {
     for (const key of ['column.mask.with.chars', 'snapshot.select']) expect(hasEventKey(key)).toBe(false)
   })
 
-  it('names the keys that are wrong', () => {
+  it('reports the invalid keys', () => {
     expect(problemsOf({})).toEqual([])
     expect(problemsOf({ 'table.include.list': '(' })).toEqual(['table.include.list'])
     expect(problemsOf({ 'table.include.list': 'a', 'table.exclude.list': 'b' })).toEqual(['table.exclude.list'])

@@ -140,7 +140,7 @@ describe('an incremental snapshot', () => {
     expect(await idsOf(snapshot, rows)).toEqual([1, 2])
   })
 
-  it('reads a chunk again that lacks changes from before its first watermark', async () => {
+  it('rereads a chunk that lacks changes from before its low watermark', async () => {
     const snapshot = ordered({ 'data-collections': ['public.orders'] })
     const rows = new Rows({ 'public.orders': [1, 2, 3] })
     const begin = (): void => snapshot.begin(8)
@@ -155,7 +155,7 @@ describe('an incremental snapshot', () => {
     expect(await idsOf(snapshot, rows, () => snapshot.begin(9))).toEqual([1, 2])
   })
 
-  it('resumes after any of its rows, as the offset of that row says', async () => {
+  it('resumes from the offset of any row', async () => {
     const tables = { 'public.orders': [1, 2, 3], 'public.items': [7, 8] }
     const all = [1, 2, 3, 7, 8]
     const first = ordered({ 'data-collections': TABLES.slice(0, 2) })
@@ -170,7 +170,7 @@ describe('an incremental snapshot', () => {
     }
   })
 
-  it('continues with the tables of a snapshot of Debezium, the first one from its beginning', async () => {
+  it('resumes a Debezium snapshot, restarting its current table', async () => {
     const collections = [
       {
         incremental_snapshot_collections_id: 'public.orders',
@@ -188,7 +188,7 @@ describe('an incremental snapshot', () => {
     })
   })
 
-  it('is paused, also over a restart, resumed, and stopped for some tables', async () => {
+  it('can be paused across a restart, resumed, and stopped for some tables', async () => {
     const snapshot = ordered({ 'data-collections': TABLES })
     const order = (type: string, data: object = {}): unknown =>
       snapshot.signal({ id: 'x', type, data: JSON.stringify(data) }, [])

@@ -11,7 +11,7 @@ function missingTables(included: readonly string[]): MissingTables<'column'> {
   return new MissingTables({ config, lists: LISTS, signals: null })
 }
 
-it('names entries that match nothing until there is such a table', async () => {
+it('reports unmatched entries until a matching table exists', async () => {
   const missing = missingTables(['shop.orders', 'shop.item'])
   const names = ['shop.orders']
   expect(await missing.status(async () => names)).toMatch(/table.include.list.*match nothing: shop.item/)
@@ -23,7 +23,7 @@ it('names entries that match nothing until there is such a table', async () => {
   expect(missing.isDue).toBe(false)
 })
 
-it.each(['answers', 'fails'])('waits long after a search that takes long and %s', async (end) => {
+it.each(['answers', 'fails'])('backs off after a search that is slow and %s', async (end) => {
   const missing = missingTables(['shop.item'])
   const search = missing.status(async () => {
     vi.setSystemTime(30_000)
@@ -37,7 +37,7 @@ it.each(['answers', 'fails'])('waits long after a search that takes long and %s'
   expect(missing.isDue).toBe(true)
 })
 
-it('searches nothing among more names than it can compare', async () => {
+it('skips the search when there are too many names', async () => {
   const missing = missingTables(['shop.item'])
   expect(await missing.status(async (_, max) => Array.from({ length: max }, (_one, at) => `shop.t${at}`))).toBe('')
 })

@@ -49,7 +49,7 @@ describe('the removal of surplus keys', () => {
     expect(removed([1])).toEqual([])
   })
 
-  it('does nothing after another table has taken the name, whose rows the log does not have', async () => {
+  it('does nothing after the table is replaced by one whose rows are not in the log', async () => {
     snapshot.onTableReplaced(table.path)
     await snapshot.removals.prepare(async () => ({ table, events: events.table(table) }))
     expect(removed([1])).toEqual([])

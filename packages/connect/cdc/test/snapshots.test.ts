@@ -15,7 +15,7 @@ it.each([
     ['a', 'a', 'a', 'b', 'b', 'b', 'c'],
     ['first', 'true', 'last_in_data_collection', 'first_in_data_collection', 'true', 'last_in_data_collection', 'last'],
   ],
-])('rows of the tables %j have the marks of Debezium', (tables, marks) => {
+])("rows of the tables %j get Debezium's snapshot markers", (tables, marks) => {
   const rows = new MarkedRows<string>()
   const marked = [...tables.map((table, id) => rows.next(table, { id })), rows.end(), rows.end()]
   const found = marked.filter((one) => one !== null)
@@ -30,7 +30,7 @@ it('the last item of a batch ends its transaction', () => {
   expect(asTransaction([])).toEqual([])
 })
 
-it('the statement of a setting replaces a table', () => {
+it('a select override replaces the table', () => {
   const properties = { 'snapshot.select.statement.overrides.shop.orders': 'SELECT * FROM shop.orders WHERE id > 5; ' }
   expect(selectOverride(properties, ['shop', 'orders'])).toBe('(SELECT * FROM shop.orders WHERE id > 5) AS chosen')
   expect(selectOverride(properties, ['shop', 'items'])).toBeNull()

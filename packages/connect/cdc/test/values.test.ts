@@ -12,7 +12,7 @@ it('decimals keep all digits, except as floating point numbers', () => {
   expect(() => decimalType('precise', column).convert('NaN')).toThrow('decimal.handling.mode')
 })
 
-it('times have the unit of their column, or the chosen one', () => {
+it("times use their column's precision, or the configured unit", () => {
   const micros = 1_709_210_096_789_012
   const shown = (['adaptive', 'connect', 'nanoseconds', 'isostring'] as const).map((mode) => [
     timestampType(mode, 3).convert(micros),
@@ -28,7 +28,7 @@ it('times have the unit of their column, or the chosen one', () => {
   ])
 })
 
-it('times far from 1970 are right, or the nearest with 64 bits', () => {
+it('times far from 1970 are exact, or clamped to 64 bits', () => {
   const { convert } = timestampType('isostring', 6)
   expect(convert(-1)).toBe('1969-12-31T23:59:59.999999Z')
   expect(convert(-63_517_780_800_000_000n)).toBe('-0043-03-15T12:00:00Z')
@@ -37,7 +37,7 @@ it('times far from 1970 are right, or the nearest with 64 bits', () => {
   expect(timestampType('adaptive', 3).convert(-1)).toBe(-1)
 })
 
-it('bytes are bytes, or text', () => {
+it('binary values are written as bytes or as text', () => {
   const bytes = Buffer.from([251, 255, 16, 1])
   const modes = ['bytes', 'base64', 'base64-url-safe', 'hex'] as const
   expect(modes.map((mode) => binaryType(mode).convert(bytes))).toEqual([bytes, '+/8QAQ==', '-_8QAQ==', 'fbff1001'])

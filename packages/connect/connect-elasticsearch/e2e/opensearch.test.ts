@@ -62,7 +62,7 @@ describe.skipIf(!HAS_SERVERS)('the sink for Elasticsearch', () => {
     expect(await documents('orders')).toEqual({ b: { m: 5 } })
   })
 
-  it('stores every record of topics without keys, and none twice when they are read again', async () => {
+  it('stores every keyless record exactly once, even when it is redelivered', async () => {
     const records = [{ n: 1 }, { n: 1 }].map((value) => record('events', null, value))
     await using sink = await run({ 'key.ignore': 'true' })
     await sink.put(records)
@@ -141,7 +141,7 @@ describe.skipIf(!HAS_SERVERS)('the sink for Elasticsearch', () => {
     })
   })
 
-  it('takes documents that a data stream has already as stored', async () => {
+  it('treats documents that are already in a data stream as stored', async () => {
     const config = { 'data.stream.type': 'logs', 'data.stream.dataset': 'web' }
     const records = Array.from({ length: 100 }, (_, n) =>
       record('Hits', 'same key', { n }, { timestamp: n, offset: n }),
@@ -177,7 +177,7 @@ describe.skipIf(!HAS_SERVERS)('the sink for Elasticsearch', () => {
     expect(await documents('filled')).toEqual({ a: { n: 2 } })
   })
 
-  it('handles each record of a refused request by itself', async () => {
+  it('handles the records of a rejected request individually', async () => {
     await using sink = await run()
     await sink.put([record('mixed', 'first', { n: 1 })])
     await sink.put([
@@ -221,7 +221,7 @@ describe.skipIf(!HAS_SERVERS)('the sink for Elasticsearch', () => {
       day: { type: 'int32', name: DATE },
     }
 
-    it('defines the fields, also those that come later, and leaves others alone', async () => {
+    it('maps the fields, including later additions, and leaves other fields alone', async () => {
       await request('PUT', '/typed', { mappings: { properties: { name: { type: 'keyword' } } } })
       await using sink = await run({ 'key.ignore': 'true' })
       const value = { name: 'pen', price: '12.50', day: 19_765 }
@@ -261,7 +261,7 @@ describe.skipIf(!HAS_SERVERS)('the sink for Elasticsearch', () => {
     })
   })
 
-  it('waits while an index is closed, and does not take its documents for malformed', async () => {
+  it('waits while an index is closed, without treating its documents as malformed', async () => {
     await using sink = await run({ 'behavior.on.malformed.documents': 'warn' })
     await sink.put([record('closed', 'a', { n: 1 })])
     await request('POST', '/closed/_close')
@@ -272,7 +272,7 @@ describe.skipIf(!HAS_SERVERS)('the sink for Elasticsearch', () => {
     expect(await documents('closed')).toEqual({ a: { n: 1 }, b: { n: 2 } })
   })
 
-  it('waits while an alias has no write index, and does not take its documents for malformed', async () => {
+  it('waits while an alias has no write index, without treating its documents as malformed', async () => {
     for (const index of ['blue', 'green']) await request('PUT', `/${index}`, { aliases: { colors: {} } })
     await using sink = await run({ 'behavior.on.malformed.documents': 'warn' })
     const putting = sink.put([record('colors', 'a', { n: 1 })])
@@ -282,7 +282,7 @@ describe.skipIf(!HAS_SERVERS)('the sink for Elasticsearch', () => {
     expect(await documents('green')).toEqual({ a: { n: 1 } })
   })
 
-  it('waits while the pipeline of an index is missing, and does not take its documents for malformed', async () => {
+  it("waits while an index's pipeline is missing, without treating its documents as malformed", async () => {
     await request('PUT', '/piped', { settings: { default_pipeline: 'later' } })
     await using sink = await run({ 'behavior.on.malformed.documents': 'warn' })
     const putting = sink.put([record('piped', 'a', { n: 1 })])

@@ -23,7 +23,7 @@ describeBatches(async (name, mappings, draw) => {
 it.each([
   ['an item', []],
   ['the second half of a request that was too large', [413, null, 429]],
-])('repeats no document with a generated ID when the server is too busy for %s', async (_, statuses) => {
+])('does not duplicate documents with generated IDs when the server is too busy for %s', async (_, statuses) => {
   await using cluster = await FakeCluster.start()
   const ofItems = statuses.length === 0 ? [429] : []
   cluster.interceptItem = () => ofItems.shift() ?? null

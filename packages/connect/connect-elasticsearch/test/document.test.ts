@@ -89,7 +89,7 @@ it('adds only the fields that an index lacks', () => {
   })
 })
 
-it('makes names of indices from topics', () => {
+it('derives index names from topic names', () => {
   const topics = ['Shop.Orders', '_internal', '..', 'x'.repeat(300)]
   expect(topics.map(indexName)).toEqual(['shop.orders', 'internal', 'dotdot', 'x'.repeat(255)])
 })

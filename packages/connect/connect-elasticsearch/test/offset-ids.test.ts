@@ -35,12 +35,12 @@ describe.each<{ index: string; settings: Properties }>([
     await put(run, text)
   }
 
-  it('has each record of each topic with the name once', async () => {
+  it('stores each record once when a topic is recreated', async () => {
     for (const id of ['first', 'first', 'second', 'second', 'third']) await store(id, `of ${id}`)
     expect(stored()).toEqual(['events+0+0 of first', 'events+0+0+second of second', 'events+0+0+third of third'])
   })
 
-  it('stores a record once that has the offset of one that a restore has lost', async () => {
+  it('stores a record once when it reuses an offset lost in a restore', async () => {
     await store('first', 'lost')
     const options = { topics: { events: { id: 'first', partitions: 1, restores: 1 } } }
     for (let task = 0; task < 2; task++) {
@@ -65,7 +65,7 @@ describe.each<{ index: string; settings: Properties }>([
     expect(stored()).toEqual(['events+0+0 a', 'events+0+1 b', 'events+0+2 lost', 'events+0+2+copy new'])
   })
 
-  it('gets no second document for a record that a released version has stored', async () => {
+  it('does not duplicate a record that an earlier release stored', async () => {
     cluster.documents.set(`${index}/events+0+0`, { version: 0, document: { text: 'old' } })
     await store('first', 'old')
     await store('second', 'new')

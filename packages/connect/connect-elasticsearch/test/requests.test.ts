@@ -31,7 +31,7 @@ it('divides records among requests by their number and size', async () => {
   expect(cluster.written.map(({ ids }) => ids.length)).toEqual([2, 2, 1])
 })
 
-it('repeats only what the cluster had no time for', async () => {
+it('retries only the documents that the cluster was too busy for', async () => {
   const stored = { status: 201 }
   const busy = { status: 429, error: { type: 'rejected_execution_exception', reason: 'queue is full' } }
   let isBusy = true
@@ -50,7 +50,7 @@ it('repeats only what the cluster had no time for', async () => {
   expect(sink.reports.statuses).toEqual(['storing records again'])
 })
 
-it('defines the fields of a schema also when the cluster had no time for it at first', async () => {
+it('maps the fields of a schema even if the cluster was busy at first', async () => {
   await using cluster = await FakeCluster.start()
   let errors = 1
   cluster.intercept = (method, path) => (method === 'PUT' && path.endsWith('/_mapping') && errors-- > 0 ? 503 : null)
@@ -74,7 +74,7 @@ it('defines the fields again in an index that was deleted', async () => {
   expect(cluster.mappings.get('t')?.properties).toEqual({ day: { type: 'date' } })
 })
 
-it('sends no further request while it is not certain that the task has its partitions', async () => {
+it('sends no more requests while partition ownership is uncertain', async () => {
   await using cluster = await FakeCluster.start()
   const sentAtChecks: number[] = []
   const certainty = async (): Promise<void> => {
@@ -93,7 +93,7 @@ it('sends no further request while it is not certain that the task has its parti
   expect(sentAtChecks).toEqual([0, 1, 1, 2])
 })
 
-it('gives documents of data streams the time of a field, whatever its numbers count', async () => {
+it('takes the data stream timestamp from a field, whatever its unit', async () => {
   await using cluster = await FakeCluster.start()
   const stream = { 'data.stream.type': 'logs', 'data.stream.dataset': 'shop', 'schema.ignore': 'true' }
   await using sink = await run({ 'connection.url': cluster.url, ...stream, 'data.stream.timestamp.field': 'day' })
@@ -142,7 +142,7 @@ it('fails when the user may not write', async () => {
   await expect(sink.put(records(1))).rejects.toThrow('no permissions')
 })
 
-it('keeps values that an event does not have, in whatever form it says so', async () => {
+it('keeps values that an event marks as unavailable, in any form', async () => {
   const marker = Buffer.from('__debezium_unavailable_value')
   const field = (name: string, schema: Schema) => ({ name, schema })
   const decimal: Schema = {

@@ -31,7 +31,7 @@ async function write(url: string, properties: Properties): Promise<SinkRun> {
   return sink
 }
 
-it('shows its certificate to a server that it trusts', async () => {
+it('presents its certificate to a trusted server', async () => {
   await using cluster = await FakeCluster.start(undefined, SERVER)
   await using sink = await write(cluster.url, { ...TRUSTED, ...KNOWN })
   expect(sink.reports.statuses).toEqual([])

@@ -56,7 +56,7 @@ it('rejects credentials that the cluster rejects', async () => {
   server.close()
 })
 
-it('starts although the cluster needs more time than the check has', async () => {
+it('starts even if validation times out', async () => {
   const { url, server } = await start(() => undefined)
   const hurried: typeof elasticsearchSink = {
     ...elasticsearchSink,

@@ -11,7 +11,7 @@ const record = (topic: string, offset: number, [key, value]: readonly [string, s
   value: { schema: null, value: { value } },
 })
 
-it('stores the newest values when two tasks begin an index together, with a topic each', async () => {
+it('stores the newest values when two tasks with different topics start on the same new index', async () => {
   await using cluster = await FakeCluster.start()
   const config = { 'connection.url': cluster.url, 'topic.index.map': 'eu:all,us:all' }
   await using eu = await runSink(elasticsearchSink, config)
@@ -70,7 +70,7 @@ it('keeps timestamps as the versions of an index that is deleted while the task 
   expect(cluster.mappings.get('orders')?._meta).toEqual({ document_versions: 'timestamps' })
 })
 
-it('stores new values in an index that has timestamps as versions and does not say so', async () => {
+it('stores new values in an index that has timestamp versions but no _meta entry', async () => {
   await using cluster = await FakeCluster.start()
   cluster.mappings.set('orders', { _meta: { document_versions: 'offsets of topic id-of-orders with 1 partitions' } })
   cluster.documents.set('orders/key', { version: 1_700_000_000_000, document: { value: 'old' } })

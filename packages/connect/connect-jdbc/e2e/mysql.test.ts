@@ -10,7 +10,7 @@ import { useServer } from './servers.ts'
 describe.skipIf(!HAS_SERVERS).each(['mysql', 'mariadb'] as const)('%s', (name) => {
   const database = useServer(name)
 
-  it('reads on when the server was killed in the midst of an answer', async () => {
+  it('resumes reading after the server is killed in the middle of a response', async () => {
     await database.query('CREATE TABLE slow (id INTEGER PRIMARY KEY)')
     await database.query('INSERT INTO slow VALUES (1), (2)')
     const query = 'SELECT id, SLEEP(1) AS pause FROM slow'
@@ -24,7 +24,7 @@ describe.skipIf(!HAS_SERVERS).each(['mysql', 'mariadb'] as const)('%s', (name) =
     expect(await reading).toMatchObject([{ value: { value: { id: 1 } } }, { value: { value: { id: 2 } } }])
   })
 
-  it('reads all rows of a query although the server has limits for programs', async () => {
+  it("reads all rows of a query despite the server's default limits", async () => {
     await database.query('CREATE TABLE limited (id INTEGER PRIMARY KEY)')
     await database.query('INSERT INTO limited VALUES (1), (2), (3), (4), (5)')
     const limits = {
@@ -121,7 +121,7 @@ describe.skipIf(!HAS_SERVERS).each(['mysql', 'mariadb'] as const)('%s', (name) =
     })
   })
 
-  it('writes into columns that a star leaves out, and into tables with system versioning', async () => {
+  it('writes to invisible columns and system-versioned tables', async () => {
     const versioned = name === 'mariadb' ? ' WITH SYSTEM VERSIONING' : ''
     const times =
       name === 'mariadb'
@@ -168,7 +168,7 @@ describe.skipIf(!HAS_SERVERS).each(['mysql', 'mariadb'] as const)('%s', (name) =
     )
   })
 
-  it('rejects only the records with numbers that MySQL does not have', async () => {
+  it('rejects only the records with numbers that MySQL cannot represent', async () => {
     await database.query('CREATE TABLE finite (id INTEGER PRIMARY KEY, price DOUBLE)')
     const config = { 'connection.url': database.url, 'insert.mode': 'upsert', 'pk.mode': 'record_key' }
     await using run = await runSink(jdbcSink, config)
@@ -206,7 +206,7 @@ describe.skipIf(!HAS_SERVERS).each(['mysql', 'mariadb'] as const)('%s', (name) =
     await expect(run.put([record])).rejects.toThrow(/has no primary key or unique index/)
   })
 
-  it('blames no record for a table that it cannot create, or whose trigger has lost its user', async () => {
+  it("rejects no record when a table cannot be created or its trigger's definer is gone", async () => {
     await database.query('CREATE TABLE orphaned (name TEXT)')
     await database.query('CREATE DEFINER = gone TRIGGER orphan BEFORE INSERT ON orphaned FOR EACH ROW SET @seen = 1')
     const config = { 'connection.url': database.url, 'auto.create': 'true' }
@@ -229,7 +229,7 @@ describe.skipIf(!HAS_SERVERS).each(['mysql', 'mariadb'] as const)('%s', (name) =
     expect(await database.query('SELECT name FROM behind')).toEqual([{ name: 'a' }])
   })
 
-  it('gives a larger scale to a decimal that it has created, unless a row needs all digits before the point', async () => {
+  it('increases the scale of a decimal column that it created, unless a row needs all integer digits', async () => {
     const config = { 'connection.url': database.url, 'auto.create': 'true', 'auto.evolve': 'true' }
     const record = (price: string) => {
       const parameters = { scale: String(price.split('.')[1]?.length) }

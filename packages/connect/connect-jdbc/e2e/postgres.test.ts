@@ -91,7 +91,7 @@ describe.skipIf(!HAS_SERVERS)('PostgreSQL', () => {
     })
   })
 
-  it('stores the numbers of an identity, which it cannot change later', async () => {
+  it('inserts values into an identity column that cannot be updated', async () => {
     await database.query(
       'CREATE TABLE identities (id INTEGER PRIMARY KEY, number INTEGER GENERATED ALWAYS AS IDENTITY, name TEXT)',
     )
@@ -108,7 +108,7 @@ describe.skipIf(!HAS_SERVERS)('PostgreSQL', () => {
     expect(await database.query('SELECT number, name FROM identities')).toEqual([{ number: '7', name: 'c' }])
   })
 
-  it('reads arrays of every kind, and days without end', async () => {
+  it('reads all kinds of arrays, and infinite dates', async () => {
     await database.query(
       'CREATE TABLE lists (id INTEGER, files BYTEA[], grid INTEGER[], boxes BOX[], places INT2VECTOR, day DATE)',
     )
@@ -132,7 +132,7 @@ describe.skipIf(!HAS_SERVERS)('PostgreSQL', () => {
     })
   })
 
-  it('reads a query that takes longer than the limits that the database has for programs', async () => {
+  it("reads a query that outlasts the database's default timeouts", async () => {
     const limits = ['statement_timeout', 'idle_in_transaction_session_timeout']
     for (const limit of limits) await database.query(`ALTER ROLE ${database.login.user} SET ${limit} = 300`)
     const query = 'SELECT id, pg_sleep(0.2)::text AS pause FROM generate_series(1, 5) AS id'
@@ -142,7 +142,7 @@ describe.skipIf(!HAS_SERVERS)('PostgreSQL', () => {
     for (const limit of limits) await database.query(`ALTER ROLE ${database.login.user} RESET ${limit}`)
   })
 
-  it('repeats a batch that a deadlock has ended', async () => {
+  it('retries a batch after a deadlock', async () => {
     await database.query('CREATE TABLE locked (id INTEGER PRIMARY KEY, name TEXT)')
     await database.query(`INSERT INTO locked VALUES (1, 'old'), (2, 'old')`)
     const schema = struct({ name: TEXT })
@@ -198,7 +198,7 @@ describe.skipIf(!HAS_SERVERS)('PostgreSQL', () => {
     expect(run.rejected.map(({ record }) => record.offset)).toEqual([1])
   })
 
-  it('widens a column that somebody else has just widened too little', async () => {
+  it('widens a column again after a concurrent migration left it too narrow', async () => {
     await database.query('CREATE TABLE contested (id INTEGER PRIMARY KEY, name VARCHAR(3), flag BOOLEAN)')
     const migrations: Promise<unknown>[] = []
     // Start the migration when the first record is rejected. The sink still holds the table lock then, so the migration
@@ -217,7 +217,7 @@ describe.skipIf(!HAS_SERVERS)('PostgreSQL', () => {
     expect(await database.query('SELECT name FROM contested')).toEqual([{ name: 'longer' }])
   })
 
-  it('blames no record for a table that refuses all changes', async () => {
+  it('rejects no record when a table refuses all changes', async () => {
     await database.query(
       'CREATE TABLE published (id INTEGER UNIQUE, name TEXT); CREATE PUBLICATION one FOR TABLE published',
     )

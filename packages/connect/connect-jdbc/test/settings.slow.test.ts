@@ -43,7 +43,7 @@ describe('connection.url', () => {
   })
 })
 
-it.each(['/', '://a:'])('a connection.url that repeats %s 200,000 times is read at once', (more) => {
+it.each(['/', '://a:'])('a connection.url that repeats %s 200,000 times is parsed quickly', (more) => {
   for (const start of ['jdbc:postgresql://ada:', 'jdbc:postgresql://ada:x@']) {
     const url = start + more.repeat(200_000)
     expect(withoutPasswords(url)).toMatch(/^jdbc:postgresql:/)
@@ -52,7 +52,7 @@ it.each(['/', '://a:'])('a connection.url that repeats %s 200,000 times is read 
   }
 })
 
-describe('the encryption that connection.url asks for', () => {
+describe('TLS in connection.url', () => {
   const tlsOf = (url: string) => parseConnectionUrl(`jdbc:${url}`).tls
   const checked = { isOptional: false, rejectUnauthorized: true, checksHost: true }
 
@@ -90,13 +90,13 @@ describe('the encryption that connection.url asks for', () => {
   })
 })
 
-it.each(['a#b', '100%', '%zz', 'ä#', '#'])('takes the password %s as it stands in connection.url', (password) => {
+it.each(['a#b', '100%', '%zz', 'ä#', '#'])('takes the password %s in connection.url literally', (password) => {
   const shop = { host: 'db', user: 'ada', password, database: 'shop' }
   expect(parseConnectionUrl(`jdbc:postgresql://db/shop?user=ada&password=${password}`)).toMatchObject(shop)
   expect(parseConnectionUrl(`postgres://ada:${password}@db/shop?ssl`)).toMatchObject(shop)
 })
 
-it('finds the password before the host whatever it has in it, and no password where there is none', () => {
+it('finds a password with any characters before the host, and none if it is absent', () => {
   const shop = { host: 'db', port: 5433, user: 'ada', database: 'shop' }
   for (const password of ['a/b?c', 'a?b#c', '12a/3'])
     expect(parseConnectionUrl(`postgres://ada:${password}@db:5433/shop?ssl=yes`)).toMatchObject({ ...shop, password })
@@ -130,7 +130,7 @@ describe('the settings', () => {
     await expect(source({ mode: 'bulk', 'table.include.list': '(' })).rejects.toThrow(/not a valid regular expression/)
   })
 
-  it('may be those of the connector of Debezium, which joins the parts of a topic', async () => {
+  it("accept Debezium's names, and then join the parts of a topic name", async () => {
     const directory = mkdtempSync(join(tmpdir(), 'connect-jdbc-'))
     const config = {
       'connector.class': 'io.debezium.connector.jdbc.JdbcSinkConnector',
@@ -174,7 +174,7 @@ describe('a new connector', () => {
     server.close()
   })
 
-  it('waits for a database that is away', async () => {
+  it('waits for an unreachable database', async () => {
     const { server, url } = await start(null)
     await using run = await runSink(jdbcSink, { 'connection.url': url })
     expect(run.reports.statuses).toEqual([])

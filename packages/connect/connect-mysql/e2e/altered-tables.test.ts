@@ -11,7 +11,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
   })
 
   it.each(['CHANGE a b int, CHANGE b a int', 'RENAME COLUMN a TO b, RENAME COLUMN b TO a'])(
-    'knows columns that have swapped their names: %s',
+    'tracks columns that have swapped their names: %s',
     async (change) => {
       await database.empty('swapped')
       await database.run('CREATE TABLE swapped.t (id int PRIMARY KEY, a int, b int)')
@@ -79,7 +79,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     expect(rowsOf(await run.take(1))).toEqual([{ a: 'Zoë' }])
   })
 
-  it.runIf(flavour === 'mariadb')('does not return to the columns of a former binlog', async () => {
+  it.runIf(flavour === 'mariadb')('does not reuse the columns of an earlier binlog', async () => {
     await database.empty('reset')
     await database.run(
       "CREATE TABLE reset.t (id int PRIMARY KEY, a enum('new', 'paid'))",
@@ -107,7 +107,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     ['PRIMARY KEY (a, b), UNIQUE (b)', 'DROP INDEX `PRIMARY`', 'COMMENT "x"', { b: 2 }],
     ['UNIQUE one (a), UNIQUE two (b)', 'DROP INDEX one', 'COMMENT "x"', { b: 2 }],
     ['PRIMARY KEY (a, b)', 'DROP PRIMARY KEY, ADD PRIMARY KEY (b)', 'DROP PRIMARY KEY', { b: 2 }],
-  ])('gives a row the key of its time, with %s and %s', async (keys, earlier, later, key) => {
+  ])('uses the key that the table had when the row was written, with %s and %s', async (keys, earlier, later, key) => {
     await database.empty('keyed')
     await database.run(
       `CREATE TABLE keyed.t (a int NOT NULL, b int NOT NULL, ${keys})`,
@@ -130,7 +130,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
   })
 
   // This setting is the default on Windows.
-  it('knows a table whose name a statement writes in capitals, with lower_case_table_names=1', async (context) => {
+  it('recognizes a table name written in uppercase, with lower_case_table_names=1', async (context) => {
     const [server] = await database.run('SELECT @@lower_case_table_names AS mode')
     context.skip(server?.['mode'] !== 1)
     await database.empty('named')

@@ -41,7 +41,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     expect(ids).toEqual(Array.from({ length: 6_000 }, (_, at) => at))
   })
 
-  it('reads the first row after a restart behind a statement', async () => {
+  it('reads the first row when it restarts right after a statement', async () => {
     await database.empty('stale')
     await database.run('CREATE TABLE stale.t (id int PRIMARY KEY)')
     const first = await database.source('stale')
@@ -179,7 +179,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     expect(rowsOf(await second.take(1))).toMatchObject([{ id: 2, column_299: 299 }])
   })
 
-  it('says which databases and tables of its lists are not there, until they are', async () => {
+  it('reports the listed databases and tables that do not exist, until they do', async () => {
     await database.empty('listed')
     await database.run('CREATE TABLE listed.orders (id int PRIMARY KEY)')
     const lists = {
@@ -206,7 +206,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     expect(idsOf(await run.take(5))).toEqual([5, 6, 7, 8, 9])
   })
 
-  it('has the rows of the database at the end, whatever is changed during the snapshot', async () => {
+  it("ends up with the database's rows, whatever changes during the snapshot", async () => {
     await database.empty('moving')
     const ids = Array.from({ length: 3_000 }, (_, at) => (BigInt(at) * 6_148_914_691_236_517n) % 2n ** 64n)
     const values = ids.map((id, at) => `(${id}, '${at % 2 === 0 ? 'É' : 'e'}${at}')`)

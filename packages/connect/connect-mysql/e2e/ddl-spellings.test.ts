@@ -26,7 +26,7 @@ describe.skipIf(!HAS_SERVERS)('mariadb without row metadata', () => {
     expect(defaults).toEqual([undefined, 0, 0, '0.00', '0.13', undefined])
   })
 
-  it("keeps the database's character set for a column when its table gets another", async () => {
+  it("keeps the database's character set for a column when its table's default changes", async () => {
     const { row } = await firstChange(
       'CREATE TABLE t (id int PRIMARY KEY, a text)',
       'ALTER TABLE t CHARSET latin1',

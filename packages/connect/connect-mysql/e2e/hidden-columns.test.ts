@@ -6,7 +6,7 @@ import { rowsOf, useDatabase } from './databases.ts'
 const database = useDatabase('mariadb')
 
 it.skipIf(!HAS_SERVERS).each(['NO_LOG', 'MINIMAL', 'FULL'])(
-  'reads what users see of a table, with binlog_row_metadata=%s',
+  'reads only the user-visible columns, with binlog_row_metadata=%s',
   async (metadata) => {
     await database.run(`SET GLOBAL binlog_row_metadata = ${metadata}`)
     await database.empty('hidden')

@@ -98,7 +98,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     expect(run.rejected).toHaveLength(1)
   })
 
-  it('has a row whose change between the watermarks gives no record', async () => {
+  it('emits a row whose change between the watermarks produces no record', async () => {
     await database.empty('quiet')
     await database.run(
       `CREATE TABLE quiet.${SIGNALS}`,
@@ -112,7 +112,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     expect(idsOf(await take(run, 2))).toEqual([1, 2])
   })
 
-  it('begins a table again whose key has changed between two chunks', async () => {
+  it('restarts a table whose key has changed between two chunks', async () => {
     await database.empty('rekeyed')
     await database.run(
       `CREATE TABLE rekeyed.${SIGNALS}`,
@@ -150,7 +150,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     expect(rowsOf(await take(run, 1))).toEqual([{ id: 1, more: 7 }])
   })
 
-  it('has the rows of the database at the end, whatever is changed meanwhile', async () => {
+  it("ends up with the database's rows despite concurrent changes", async () => {
     await database.empty('live')
     const all = Array.from({ length: 300 }, (_, id) => `(${id}, 'old')`)
     await database.run(

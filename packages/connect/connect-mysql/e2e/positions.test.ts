@@ -40,7 +40,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     expect(idsOf(await second.take(1))).toEqual([3])
   })
 
-  it('gains GTIDs with the next binlog file, and then resumes where the files have other names', async () => {
+  it('starts tracking GTIDs at the next binlog file, and can then resume with different file names', async () => {
     await database.empty('gained')
     const status = flavour === 'mysql' ? 'SHOW BINARY LOG STATUS' : 'SHOW MASTER STATUS'
     const [log] = await database.run('CREATE TABLE gained.t (id int PRIMARY KEY)', status)
@@ -110,7 +110,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     expect((await run.take(3)).map(({ topic }) => topic)).toEqual(['shop.listed.b', 'shop.listed.a', 'shop.listed.c'])
   })
 
-  it('begins a snapshot again when its connection is lost, and ends while it waits for locks', async () => {
+  it('restarts a snapshot after a lost connection, and can stop while waiting for locks', async () => {
     await database.empty('lost')
     const values = Array.from({ length: 5_000 }, (_, id) => `(${id}, repeat('x', 2000))`).join()
     await database.run('CREATE TABLE lost.t (id int PRIMARY KEY, note text)', `INSERT INTO lost.t VALUES ${values}`)
@@ -134,7 +134,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     blocking.destroy()
   })
 
-  it('sends what was deleted after the first rows of a snapshot that was interrupted, also when the table was altered', async () => {
+  it('emits deletes for rows of an interrupted snapshot, even if the table was altered', async () => {
     await database.empty('broken')
     const values = Array.from({ length: 3_000 }, (_, id) => `(${id})`).join()
     await database.run('CREATE TABLE broken.t (id int PRIMARY KEY)', `INSERT INTO broken.t VALUES ${values}`)

@@ -145,7 +145,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mariadb', 'mysql'])('%s', (flavour
     ])
   })
 
-  it('knows after the offset of another program that a name has had a table', async () => {
+  it("assumes that a table existed before when resuming from another connector's offset", async () => {
     const offsets = (await begin()).filter(({ sourcePartition: { table } }) => table === undefined)
     await sql('DROP TABLE IF EXISTS t, u', 'CREATE TABLE t (id int PRIMARY KEY)')
     expect(words((await session(offsets)).records)).toBe('t')
@@ -223,7 +223,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mariadb', 'mysql'])('%s', (flavour
     await expect(table?.open()).rejects.toThrow('still being read again')
   })
 
-  it('reads only the rows that the statement for snapshots selects', async () => {
+  it('reads only the rows that the snapshot select override returns', async () => {
     const offsets = await begin()
     await sql(...filled(6), ...SWAP)
     const { records } = await session(offsets, {

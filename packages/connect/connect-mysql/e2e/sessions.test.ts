@@ -18,7 +18,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     )
   }
 
-  it('frees the answers of a connection while it stays open', async () => {
+  it('frees query results while the connection stays open', async () => {
     const settings = database.config('test')
     const config = {
       ...settings,
@@ -41,7 +41,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     "UPDATE image.orders SET state = 'paid'",
     'DELETE FROM image.orders',
     'INSERT INTO image.orders (id, total) VALUES (2, 1)',
-  ])('stops at a change of a session that is older than binlog_row_image=FULL: %s', async (sql) => {
+  ])('stops at a change from a session that predates binlog_row_image=FULL: %s', async (sql) => {
     await create('image')
     await database.run('SET GLOBAL binlog_row_image = MINIMAL')
     const session = await database.connect()

@@ -87,7 +87,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     expect(await idsUntilEnd(run, 'prepared')).toEqual(new Set([1, 2, 3, 4]))
   })
 
-  it('fails if the statement of a table in the settings lacks one of its columns', async () => {
+  it("fails if a table's select override omits one of its columns", async () => {
     await database.empty('chosen')
     await database.run('CREATE TABLE chosen.t (id int PRIMARY KEY, note text)')
     const run = await database.source('chosen', {
@@ -98,7 +98,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     await run.stop().catch(() => undefined)
   })
 
-  it('takes longer for a snapshot than the limits that the server has for programs, and reads all rows', async () => {
+  it("reads all rows of a snapshot that outlasts the server's default timeouts", async () => {
     await database.empty('limited')
     await database.run(
       'CREATE TABLE limited.a (id int PRIMARY KEY)',
@@ -126,7 +126,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     }
   })
 
-  it.each(['orders', 't'])('programs can write while a snapshot begins beside a long report: %s', async (table) => {
+  it.each(['orders', 't'])('applications can write while a snapshot starts during a long query: %s', async (table) => {
     await database.empty('locked')
     await database.run(
       'CREATE TABLE locked.t (id int PRIMARY KEY AUTO_INCREMENT)',

@@ -47,7 +47,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     expect(await idsAfter('altered', offset, 2)).toEqual([1, 2])
   })
 
-  it('stops at any moment of its start, as when a new worker divides the tasks again', async () => {
+  it('can be stopped at any point during startup, as in a rebalance', async () => {
     await database.empty('stopped')
     await database.run('CREATE TABLE stopped.t (id int PRIMARY KEY)')
     const offsets = [{ sourcePartition: { server: 'shop' }, sourceOffset: await end() }]

@@ -62,7 +62,7 @@ describe.skipIf(!HAS_SERVERS).each<Flavour>(['mysql', 'mariadb'])('%s', (flavour
     },
   )
 
-  it('leaves out what was rolled back of a transaction that does not fit into the memory', async () => {
+  it('omits the rolled-back rows of a transaction that does not fit in memory', async () => {
     await database.empty('large')
     await database.run('CREATE TABLE large.t (id int PRIMARY KEY, note longtext)')
     await using run = await database.source('large', { 'snapshot.mode': 'no_data' })

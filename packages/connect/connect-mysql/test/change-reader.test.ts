@@ -48,7 +48,7 @@ it('an XA transaction is done when all its rows are there', async () => {
   expect((await offsets(log(...begin, ...end))).at(-1)).toMatchObject({ gtids: `${A}:1-6` })
 })
 
-it('stops at a statement that stands where rows should be, if the table is read', async () => {
+it('fails when a statement is logged instead of the rows of a captured table', async () => {
   const transaction = (sql: string) => log(GTID, { kind: 'begin', thread: 1 }, query(sql), { kind: 'commit' })
   await expect(offsets(transaction('INSERT INTO orders VALUES (1)'))).rejects.toThrow(
     /shop\.orders before position 250 of binlog\.000001 .*binlog_format=STATEMENT/,

@@ -51,17 +51,17 @@ it.each([
   [['BEGIN', 'SAVEPOINT `a`', 1, 'SAVEPOINT `b`', 2, 'ROLLBACK TO `b`', 3, 'ROLLBACK TO `a`', 'COMMIT'], []],
   [['BEGIN', 'SAVEPOINT `a`', 1, 'SAVEPOINT `a`', 2, 'ROLLBACK TO `a`', 'COMMIT'], [1]],
   [['BEGIN', 1, 'ROLLBACK TO `unknown`', 'COMMIT'], [1]],
-])('takes out the rows that were rolled back: %j', async (events, sizes) => {
+])('removes rolled-back rows: %j', async (events, sizes) => {
   expect(await remaining(log(...events))).toEqual({ sizes, again: [], count: events.length })
   // The result is the same when transactions do not fit in memory.
   expect(await remaining(log(...events), 0)).toMatchObject({ sizes, count: events.length })
 })
 
-it('holds nothing back behind a transaction without an end, as after a crash of the server', async () => {
+it('does not hold back events after an unterminated transaction, as a server crash leaves', async () => {
   expect(await remaining(log('BEGIN', 1, 'ALONE', 'CREATE TABLE t (id integer)'))).toMatchObject({ count: 4 })
 })
 
-it('reads a large transaction ahead once, and hands it over as it comes', async () => {
+it('scans a large transaction once, then streams it', async () => {
   const events = log('BEGIN', 1, 'COMMIT', 'BEGIN', 600, 'SAVEPOINT `a`', 700, 'ROLLBACK TO `a`', 800, 'COMMIT')
   expect(await remaining(events)).toEqual({ sizes: [1, 600, 800], again: [130], count: 10 })
 })

@@ -65,14 +65,14 @@ describe('after a restart', () => {
     expect(transaction(cursor, `${A}:7`)).toHaveLength(6)
   })
 
-  it('takes the first transaction for that of an offset without its name, as Debezium writes it', () => {
+  it('applies a Debezium offset without a GTID to the first transaction', () => {
     const { gtid: _, ...offset } = toOffset(within(3), { serverId: 1, seconds: 5 })
     const cursor = new LogCursor(parsePosition(offset), false)
     expect(transaction(cursor, `${A}:6`)).toHaveLength(3)
     expect(transaction(cursor, `${A}:7`)).toHaveLength(6)
   })
 
-  it('takes a statement that stands alone for the one that Debezium has counted events after', () => {
+  it("applies Debezium's event count to a standalone statement, not to the next transaction", () => {
     const cursor = new LogCursor({ ...startPosition('binlog.000001', 100, '0-1-5'), event: 7 }, true)
     cursor.setGtid('0-1-6')
     cursor.commit(400)
@@ -112,7 +112,7 @@ describe('after a restart', () => {
   })
 })
 
-it('counts transactions only from a start that knows those before', () => {
+it('tracks GTIDs only if the start position has a GTID set', () => {
   const cursor = new LogCursor(startPosition('binlog.000001', 100, null), false)
   transaction(cursor, `${A}:6`)
   expect(cursor.position).toMatchObject({ pos: 900, gtids: null })
@@ -121,7 +121,7 @@ it('counts transactions only from a start that knows those before', () => {
   expect(counting.position).toMatchObject({ pos: 900, gtids: `${A}:1-6`, event: 0, row: 0 })
 })
 
-it('moves on in files and over events outside of transactions, and stays where a transaction begins', () => {
+it('advances over files and events outside transactions, but stays at the start of an open transaction', () => {
   const cursor = new LogCursor(START, false)
   cursor.rotate('binlog.000002', 4)
   cursor.advance(157)
@@ -133,7 +133,7 @@ it('moves on in files and over events outside of transactions, and stays where a
   expect(cursor.position.pos).toBe(157)
 })
 
-it('compares positions by transactions where it can, else by file and position', () => {
+it('compares positions by GTID if possible, and otherwise by file and position', () => {
   const at = (file: string, pos: number, gtids: string | null) => ({ file, pos, gtids })
   expect(isReached(at('binlog.000009', 500, null), at('binlog.000010', 4, null))).toBe(true)
   expect(isReached(at('binlog.000010', 5, null), at('binlog.000010', 4, null))).toBe(false)

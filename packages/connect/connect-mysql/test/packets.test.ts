@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, it } from 'vitest'
 import { packets } from '../src/binlog/packets.ts'
 
-it('waits for the server also if the silence may be longer than a timer can count', async () => {
+it('keeps waiting if the idle timeout exceeds the maximum timer delay', async () => {
   const socket = new PassThrough()
   const reading = packets(socket, 3 * (2 ** 31 - 1)).next()
   // An overflowed timer would fire after 1 ms, before this sleep ends.
@@ -12,6 +12,6 @@ it('waits for the server also if the silence may be longer than a timer can coun
   expect(await reading).toEqual({ done: false, value: [Buffer.from([42])] })
 })
 
-it('gives up a connection on which nothing comes', async () => {
+it('times out on a silent connection', async () => {
   await expect(packets(new PassThrough(), 1).next()).rejects.toMatchObject({ retriable: true })
 })

@@ -111,7 +111,7 @@ it('reads JSON values of all kinds, partial updates and compressed transactions'
   ])
 })
 
-it('writes the JSON of a query as that of the binlog', () => {
+it('formats JSON from a query like JSON from the binlog', () => {
   expect(compactJson('{"a b": [1, -2.50, "x, \\"y\\" : \\\\"], "c": {}, "d": null}')).toBe(
     '{"a b":[1,-2.50,"x, \\"y\\" : \\\\"],"c":{},"d":null}',
   )

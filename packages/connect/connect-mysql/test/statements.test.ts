@@ -75,7 +75,7 @@ it.each([
   'XA START 1',
   '# only a comment: alter',
   '',
-])('need not understand %s', (sql) => {
+])('ignores %s', (sql) => {
   expect(read(sql)).toBeNull()
 })
 
@@ -153,7 +153,7 @@ describe('a table that is altered', () => {
     ['uuid()', null],
     ['CURRENT_USER', null],
     ["_utf8mb4'x'", 'x'],
-  ])('takes no word for the value of DEFAULT %s', (written, value) => {
+  ])('does not mistake a word for the value of DEFAULT %s', (written, value) => {
     const after = altered(before, `ALTER TABLE t ADD c varchar(40) DEFAULT ${written}`)
     expect(after?.columns.at(-1)?.default).toBe(value)
   })
@@ -171,7 +171,7 @@ describe('a table that is altered', () => {
     ['CHARSET greek, MODIFY a TEXT', 'greek'],
     ['COLLATE = greek_bin, DROP a, ADD a TEXT', 'greek'],
     ['RENAME COLUMN a TO c', 'latin1'],
-  ])('has text in the character set that %s leaves to it', (clauses, charset) => {
+  ])('has the right character sets after %s', (clauses, charset) => {
     const after = altered(before && { ...before, charset: 'utf8mb4' }, `ALTER TABLE t ${clauses}`)
     expect(after?.columns.find(({ type }) => type === 'TEXT')?.charset).toBe(charset)
   })
@@ -207,7 +207,7 @@ it.each([
   ],
   ['DROP DATABASE Other', { database: 'other' }],
   ['TRUNCATE Orders', { table: ['shop', 'orders'] }],
-])('reads %s as a server that keeps names in small letters', (sql, expected) => {
+])('reads %s on a server with lowercase table names', (sql, expected) => {
   expect(withLowercaseNames(readStatement(sql, 'Shop', runsComment) as Statement)).toMatchObject(expected)
 })
 
@@ -224,7 +224,7 @@ it.each([
   ['WITH a AS (SELECT 1) UPDATE orders SET a = 1', 'unknown'],
   ['SAVEPOINT `one`', null],
   ["XA END X'31',X'',1", null],
-])('knows whose rows are changed by %s', (sql, expected) => {
+])('finds the table whose rows are changed by %s', (sql, expected) => {
   expect(changedTable(sql, 'shop', runsComment)).toEqual(expected)
 })
 

@@ -102,7 +102,7 @@ it('a restart between a statement and its first rows keeps what the statement ha
   expect(labels).toEqual(["enum('orange','apple')"])
 })
 
-it('rows between two statements have the version between them, although the table of today is another', async () => {
+it('rows between two statements use the version between them, not the current table', async () => {
   const between = shape("'apple','orange'", 'a int')
   const { start } = server({ shape: shape("'apple','orange'", 'b int') })
   const versions = start()
@@ -192,7 +192,7 @@ it('says what to do when the columns at a position are unknown', async () => {
   expect((await start().at(mapOf(OLD, true), at(100))).columns[0]).toMatchObject({ type: "enum('apple','orange')" })
 })
 
-it('stores nothing for the tables of others that are gone', () => {
+it('stores nothing for dropped tables that are not captured', () => {
   const { offsets, queries, start, save } = server({ shape: OLD })
   const versions = start()
   for (let number = 0; number < 10_000; number++) {
@@ -204,7 +204,7 @@ it('stores nothing for the tables of others that are gone', () => {
   expect([offsets.size, queries.length]).toEqual([0, 0])
 })
 
-it('keeps so many versions that they fit into a record', async () => {
+it('keeps only as many versions as fit in one record', async () => {
   const { offsets, start, save } = server({ shape: OLD })
   const versions = start()
   for (let number = 0; number < 50; number++) {

@@ -61,7 +61,7 @@ describe.skipIf(!HAS_SERVERS)('a snapshot', () => {
     expect((await run.take(ROWS)).map(changeOf).at(-1)).toEqual(['r', { id: 1, new: 2 }])
   })
 
-  it('keeps nobody from changing a table that it has read', async () => {
+  it('does not block changes to a table that it has already read', async () => {
     const next = LARGE.replaceAll(/\ba\b/g, 'b')
     await using database = await createDatabase(server, `CREATE TABLE "A" (id integer PRIMARY KEY); ${LARGE}; ${next}`)
     await using run = await database.read()
@@ -104,7 +104,7 @@ it.skipIf(!HAS_SERVERS)(
   },
 )
 
-it.skipIf(!HAS_SERVERS)('the connector says that another one has read its slot while it waited for it', async () => {
+it.skipIf(!HAS_SERVERS)('the connector reports that another connector consumed its slot while it waited', async () => {
   await using database = await createDatabase(
     server,
     'CREATE TABLE t (id integer PRIMARY KEY); INSERT INTO t VALUES (1)',
@@ -161,7 +161,7 @@ it.skipIf(!HAS_SERVERS)(
 )
 
 describe.skipIf(!HAS_SERVERS)('a record', () => {
-  it('has the nulls in a list of an enum, and no default that is not a number', async () => {
+  it('keeps the nulls in an enum array, and omits a default that is not a number', async () => {
     const tables = `CREATE TYPE mood AS ENUM ('sad', 'ok');
       CREATE TABLE t (id integer PRIMARY KEY, moods mood[], ratio numeric(10, 2) DEFAULT 'NaN');
       INSERT INTO t VALUES (1, '{ok,NULL}', 0.5)`
@@ -192,7 +192,7 @@ describe.skipIf(!HAS_SERVERS)('a record', () => {
     expect(fields.map(({ schema }) => schema.default)).toEqual(defaults.map(([, value]) => value))
   })
 
-  it('allows the label that its enum has got since the last change', async () => {
+  it('allows an enum label that was added since the last change', async () => {
     const tables = "CREATE TYPE mood AS ENUM ('sad'); CREATE TABLE t (id integer PRIMARY KEY, mood mood)"
     await using database = await createDatabase(server, tables)
     await using run = await database.read()
@@ -236,7 +236,7 @@ describe.skipIf(!HAS_SERVERS)('a record', () => {
     ['numeric', 'random() * 1000'],
     ['boolean', 'random() > 0.5'],
     ['bit(3)', "B'101'"],
-  ])('marks a large list of %s that an update has left as it was', async (type, value) => {
+  ])('marks a large array of %s that an update left unchanged', async (type, value) => {
     const table = `CREATE TABLE t (id integer PRIMARY KEY, list ${type}[], note text)`
     await using database = await createDatabase(server, table)
     const { sql, read } = database

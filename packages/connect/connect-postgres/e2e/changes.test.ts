@@ -162,49 +162,46 @@ it.skipIf(!HAS_SERVERS)('records follow a table that changes its shape within a 
   ])
 })
 
-it.skipIf(!HAS_SERVERS)(
-  'records tell of truncations, logical messages and transactions when they are asked for',
-  async () => {
-    await using database = await create('CREATE TABLE items (id integer PRIMARY KEY); CREATE TABLE others (id integer)')
-    const { sql, read } = database
-    const asked = { 'skipped.operations': 'none', 'provide.transaction.metadata': 'true' }
-    await using run = await read({ ...asked, 'message.prefix.include.list': 'app.*' })
-    await commitUntil(run, () => run.offsets.length > 0)
-    await sql.query(`
+it.skipIf(!HAS_SERVERS)('records report truncations, logical messages and transactions when enabled', async () => {
+  await using database = await create('CREATE TABLE items (id integer PRIMARY KEY); CREATE TABLE others (id integer)')
+  const { sql, read } = database
+  const asked = { 'skipped.operations': 'none', 'provide.transaction.metadata': 'true' }
+  await using run = await read({ ...asked, 'message.prefix.include.list': 'app.*' })
+  await commitUntil(run, () => run.offsets.length > 0)
+  await sql.query(`
     BEGIN;
     INSERT INTO items VALUES (1);
     TRUNCATE items, others;
     SELECT pg_logical_emit_message(true, 'app', 'hello'), pg_logical_emit_message(true, 'other', 'unseen');
     COMMIT`)
-    const records = await run.take(6)
-    expect(records.map(({ topic }) => topic)).toEqual([
-      't.transaction',
-      't.public.items',
-      't.public.items',
-      't.public.others',
-      't.message',
-      't.transaction',
-    ])
-    expect(records.map(({ value }) => (value.value as { op?: string }).op)).toEqual([
-      undefined,
-      'c',
-      't',
-      't',
-      'm',
-      undefined,
-    ])
-    expect(records.map(({ endsTransaction }) => endsTransaction === true)).toEqual([
-      false,
-      false,
-      false,
-      false,
-      false,
-      true,
-    ])
-    expect(records[4]?.value.value).toMatchObject({ message: { prefix: 'app', content: Buffer.from('hello') } })
-    expect(records[5]?.value.value).toMatchObject({ status: 'END', event_count: 4 })
-  },
-)
+  const records = await run.take(6)
+  expect(records.map(({ topic }) => topic)).toEqual([
+    't.transaction',
+    't.public.items',
+    't.public.items',
+    't.public.others',
+    't.message',
+    't.transaction',
+  ])
+  expect(records.map(({ value }) => (value.value as { op?: string }).op)).toEqual([
+    undefined,
+    'c',
+    't',
+    't',
+    'm',
+    undefined,
+  ])
+  expect(records.map(({ endsTransaction }) => endsTransaction === true)).toEqual([
+    false,
+    false,
+    false,
+    false,
+    false,
+    true,
+  ])
+  expect(records[4]?.value.value).toMatchObject({ message: { prefix: 'app', content: Buffer.from('hello') } })
+  expect(records[5]?.value.value).toMatchObject({ status: 'END', event_count: 4 })
+})
 
 it.skipIf(!HAS_SERVERS)(
   'records are those of the chosen tables, columns and rows, in the order of the tables in their list',
@@ -243,7 +240,7 @@ it.skipIf(!HAS_SERVERS)(
 )
 
 it.skipIf(!HAS_SERVERS)(
-  'records before a change that cannot be converted are written; with the mode warn also those after it',
+  'records before an unconvertible change are written, and in warn mode also those after it',
   async () => {
     await using database = await create('CREATE TABLE prices (id integer PRIMARY KEY, price numeric(5, 2))')
     const { sql, read } = database

@@ -36,43 +36,40 @@ async function take(run: SourceRun, count: number): Promise<readonly SourceRecor
   return records
 }
 
-it.skipIf(!HAS_SERVERS)(
-  'a signal orders the rows of tables that meet a condition, in the order of their keys',
-  async () => {
-    await using database = await createDatabase(
-      server,
-      `${SIGNALS}; CREATE TABLE pairs (part numeric, name text, day timestamptz, PRIMARY KEY (part, name));
+it.skipIf(!HAS_SERVERS)('a signal requests the rows that match a condition, in key order', async () => {
+  await using database = await createDatabase(
+    server,
+    `${SIGNALS}; CREATE TABLE pairs (part numeric, name text, day timestamptz, PRIMARY KEY (part, name));
      INSERT INTO pairs SELECT n % 5 + 0.5, E'it''s\\t' || n, now() FROM generate_series(1, 24) AS n;
      CREATE TABLE no_key (place integer, note bytea); ALTER TABLE no_key REPLICA IDENTITY FULL;
      INSERT INTO no_key VALUES (2, 'b'), (1, 'a'); CREATE TABLE empty (id integer PRIMARY KEY)`,
-    )
-    const warnings: object[] = []
-    const log = (level: string, _: string, fields: object): void => void (level === 'warn' && warnings.push(fields))
-    await using run = await database.read({ ...SETTINGS, 'table.include.list': 'public.(pairs|no_key|empty)' }, { log })
-    await reading(run)
-    const condition = { 'data-collection': 'public.pairs', filter: 'part < 3 OR part = 4.5' }
-    const tables = ['public.empty', 'public.pairs', 'public.missing']
-    await signal(database, 'execute-snapshot', { 'data-collections': tables, 'additional-conditions': [condition] })
-    const pairs = await take(run, 19)
-    const { rows } = await database.sql.query('SELECT * FROM pairs WHERE part < 3 OR part = 4.5 ORDER BY part, name')
-    const keys = rows.map(({ name }: { readonly name: string }) => name)
-    expect(pairs.map((record) => changeOf(record)[1]?.['name'])).toEqual(keys)
-    expect(pairs[0]?.value.value).toMatchObject({
-      op: 'r',
-      source: { snapshot: 'incremental', table: 'pairs', txId: null, lsn: null },
-      transaction: null,
-    })
-    expect(warnings).toMatchObject([{ missing: ['public.missing'] }])
+  )
+  const warnings: object[] = []
+  const log = (level: string, _: string, fields: object): void => void (level === 'warn' && warnings.push(fields))
+  await using run = await database.read({ ...SETTINGS, 'table.include.list': 'public.(pairs|no_key|empty)' }, { log })
+  await reading(run)
+  const condition = { 'data-collection': 'public.pairs', filter: 'part < 3 OR part = 4.5' }
+  const tables = ['public.empty', 'public.pairs', 'public.missing']
+  await signal(database, 'execute-snapshot', { 'data-collections': tables, 'additional-conditions': [condition] })
+  const pairs = await take(run, 19)
+  const { rows } = await database.sql.query('SELECT * FROM pairs WHERE part < 3 OR part = 4.5 ORDER BY part, name')
+  const keys = rows.map(({ name }: { readonly name: string }) => name)
+  expect(pairs.map((record) => changeOf(record)[1]?.['name'])).toEqual(keys)
+  expect(pairs[0]?.value.value).toMatchObject({
+    op: 'r',
+    source: { snapshot: 'incremental', table: 'pairs', txId: null, lsn: null },
+    transaction: null,
+  })
+  expect(warnings).toMatchObject([{ missing: ['public.missing'] }])
 
-    await signal(database, 'execute-snapshot', { 'data-collections': ['public.no_key'] })
-    await signal(database, 'execute-snapshot', { 'data-collections': ['public.no_key'], 'surrogate-key': 'place' })
-    expect((await take(run, 2)).map(changeOf)).toMatchObject([
-      ['r', { place: 1 }],
-      ['r', { place: 2 }],
-    ])
-    expect(warnings.at(-1)).toMatchObject({ reason: expect.stringContaining('has no primary key') })
-  },
-)
+  await signal(database, 'execute-snapshot', { 'data-collections': ['public.no_key'] })
+  await signal(database, 'execute-snapshot', { 'data-collections': ['public.no_key'], 'surrogate-key': 'place' })
+  expect((await take(run, 2)).map(changeOf)).toMatchObject([
+    ['r', { place: 1 }],
+    ['r', { place: 2 }],
+  ])
+  expect(warnings.at(-1)).toMatchObject({ reason: expect.stringContaining('has no primary key') })
+})
 
 it.skipIf(!HAS_SERVERS)(
   'an incremental snapshot leaves the rows as they are in the database, whatever is changed meanwhile',
@@ -124,7 +121,7 @@ it.skipIf(!HAS_SERVERS)(
 )
 
 it.skipIf(!HAS_SERVERS).each(['this run', 'an earlier run'])(
-  'an incremental snapshot does not bring back a row whose deletion %s has written, and others cannot see yet',
+  'an incremental snapshot does not resurrect a row whose delete, written by %s, is not yet visible',
   async (writer) => {
     await using database = await createDatabase(
       server,
@@ -158,7 +155,7 @@ it.skipIf(!HAS_SERVERS).each(['this run', 'an earlier run'])(
   },
 )
 
-it.skipIf(!HAS_SERVERS)('an incremental snapshot reads the columns and the table that a name has now', async () => {
+it.skipIf(!HAS_SERVERS)('an incremental snapshot reads the current table and columns for a name', async () => {
   await using database = await createDatabase(
     server,
     `${SIGNALS}; CREATE TABLE items (id integer PRIMARY KEY, a text); INSERT INTO items VALUES (1)`,
@@ -202,57 +199,66 @@ it.skipIf(!HAS_SERVERS)(
   },
 )
 
-it.skipIf(!HAS_SERVERS)('a signal is followed that comes with its table while the connector runs', async () => {
-  const tables = 'CREATE TABLE orders (id integer PRIMARY KEY); INSERT INTO orders VALUES (1), (2)'
-  await using database = await createDatabase(server, tables)
-  await using run = await database.read(SETTINGS)
-  await reading(run)
-  await database.sql.query(SIGNALS)
-  await signal(database, 'execute-snapshot', { 'data-collections': ['public.orders'] })
-  expect((await take(run, 2)).map(changeOf)).toEqual([
-    ['r', { id: 1 }],
-    ['r', { id: 2 }],
-  ])
-  await signal(database, 'execute-snapshot', { 'data-collections': ['public.orders'] })
-  expect(idsOf(await take(run, 2))).toEqual([1, 2])
-})
+it.skipIf(!HAS_SERVERS)(
+  'a signal is handled if it is created together with its table while the connector runs',
+  async () => {
+    const tables = 'CREATE TABLE orders (id integer PRIMARY KEY); INSERT INTO orders VALUES (1), (2)'
+    await using database = await createDatabase(server, tables)
+    await using run = await database.read(SETTINGS)
+    await reading(run)
+    await database.sql.query(SIGNALS)
+    await signal(database, 'execute-snapshot', { 'data-collections': ['public.orders'] })
+    expect((await take(run, 2)).map(changeOf)).toEqual([
+      ['r', { id: 1 }],
+      ['r', { id: 2 }],
+    ])
+    await signal(database, 'execute-snapshot', { 'data-collections': ['public.orders'] })
+    expect(idsOf(await take(run, 2))).toEqual([1, 2])
+  },
+)
 
-it.skipIf(!HAS_SERVERS)('a signal that came with its table is followed after a restart without offsets', async () => {
-  const tables = 'CREATE TABLE orders (id integer PRIMARY KEY); INSERT INTO orders VALUES (1)'
-  await using database = await createDatabase(server, tables)
-  const first = await database.read(SETTINGS)
-  await reading(first)
-  await database.sql.query(SIGNALS)
-  await signal(database, 'execute-snapshot', { 'data-collections': ['public.orders'] })
-  const published = "SELECT FROM pg_publication_tables WHERE tablename = 'signals'"
-  await expect.poll(async () => (await database.sql.query(published)).rowCount).toBe(1)
-  await first.stop()
-  await using second = await database.read(SETTINGS)
-  expect((await take(second, 1)).map(changeOf)).toEqual([['r', { id: 1 }]])
-})
+it.skipIf(!HAS_SERVERS)(
+  'a signal created together with its table is handled after a restart without offsets',
+  async () => {
+    const tables = 'CREATE TABLE orders (id integer PRIMARY KEY); INSERT INTO orders VALUES (1)'
+    await using database = await createDatabase(server, tables)
+    const first = await database.read(SETTINGS)
+    await reading(first)
+    await database.sql.query(SIGNALS)
+    await signal(database, 'execute-snapshot', { 'data-collections': ['public.orders'] })
+    const published = "SELECT FROM pg_publication_tables WHERE tablename = 'signals'"
+    await expect.poll(async () => (await database.sql.query(published)).rowCount).toBe(1)
+    await first.stop()
+    await using second = await database.read(SETTINGS)
+    expect((await take(second, 1)).map(changeOf)).toEqual([['r', { id: 1 }]])
+  },
+)
 
-it.skipIf(!HAS_SERVERS)('a connector that gets a signaling table follows those since its last change', async () => {
-  const tables = 'CREATE TABLE orders (id integer PRIMARY KEY); INSERT INTO orders VALUES (1), (2)'
-  await using database = await createDatabase(server, `${tables}; ${SIGNALS}`)
-  const order = (id: number): Promise<void> => {
-    const condition = { 'data-collection': 'public.orders', filter: `id = ${id}` }
-    return signal(database, 'execute-snapshot', {
-      'data-collections': ['public.orders'],
-      'additional-conditions': [condition],
-    })
-  }
-  await order(1)
-  const only = { 'table.include.list': 'public.orders' }
-  const first = await database.read({ ...only, 'snapshot.mode': 'no_data' })
-  await reading(first)
-  await database.sql.query('INSERT INTO orders VALUES (3)')
-  expect(idsOf(await first.take(1))).toEqual([3])
-  await first.commit()
-  await first.stop()
-  await order(2)
-  await using second = await database.read({ ...SETTINGS, ...only }, { offsets: first.offsets })
-  expect((await take(second, 1)).map(changeOf)).toEqual([['r', { id: 2 }]])
-})
+it.skipIf(!HAS_SERVERS)(
+  'a connector that gains a signaling table handles the signals since its last change',
+  async () => {
+    const tables = 'CREATE TABLE orders (id integer PRIMARY KEY); INSERT INTO orders VALUES (1), (2)'
+    await using database = await createDatabase(server, `${tables}; ${SIGNALS}`)
+    const order = (id: number): Promise<void> => {
+      const condition = { 'data-collection': 'public.orders', filter: `id = ${id}` }
+      return signal(database, 'execute-snapshot', {
+        'data-collections': ['public.orders'],
+        'additional-conditions': [condition],
+      })
+    }
+    await order(1)
+    const only = { 'table.include.list': 'public.orders' }
+    const first = await database.read({ ...only, 'snapshot.mode': 'no_data' })
+    await reading(first)
+    await database.sql.query('INSERT INTO orders VALUES (3)')
+    expect(idsOf(await first.take(1))).toEqual([3])
+    await first.commit()
+    await first.stop()
+    await order(2)
+    await using second = await database.read({ ...SETTINGS, ...only }, { offsets: first.offsets })
+    expect((await take(second, 1)).map(changeOf)).toEqual([['r', { id: 2 }]])
+  },
+)
 
 it.skipIf(!HAS_SERVERS)('signals pause, resume and stop an incremental snapshot', async () => {
   await using database = await createDatabase(
@@ -333,7 +339,7 @@ it.skipIf(!HAS_SERVERS).each([
   expect(idsOf(await take(run, 2))).toEqual([1, 2])
 })
 
-it.skipIf(!HAS_SERVERS)('a signal orders the columns and rows that the publication has now', async () => {
+it.skipIf(!HAS_SERVERS)('a signal requests the currently published columns and rows', async () => {
   await using database = await createDatabase(
     server,
     `${SIGNALS}; CREATE TABLE orders (id integer PRIMARY KEY, note text); INSERT INTO orders VALUES (1, 'a'), (2, 'b');

@@ -43,7 +43,7 @@ it.skipIf(!HAS_SERVERS)('a connection that is lost in a large transaction repeat
   expect(records.at(-1)).toMatchObject({ key: { value: { id: count } }, value: { value: null } })
 })
 
-it.skipIf(!HAS_SERVERS)('no poll ends with a record that would come again after its offset', async () => {
+it.skipIf(!HAS_SERVERS)('no poll ends with a record that would be redelivered after its offset', async () => {
   const poll = vi.spyOn(PostgresTask.prototype, 'poll')
   onTestFinished(() => poll.mockRestore())
   await using database = await createDatabase(server, TABLE)
@@ -63,7 +63,7 @@ it.skipIf(!HAS_SERVERS).each([
   ['its slot', 'initial', false],
   ['its slot', 'no_data', false],
   ['the slot of another snapshot', 'always', true],
-])('a task goes on that is restarted while %s waits for a transaction, with %s', async (_, mode, hasSlot) => {
+])('a task recovers if it is restarted while %s waits for a transaction, with %s', async (_, mode, hasSlot) => {
   await using database = await createDatabase(server, `${TABLE}; CREATE PUBLICATION dbz_publication FOR ALL TABLES`)
   const { sql, read } = database
   const settings = { 'snapshot.mode': mode }
@@ -84,7 +84,7 @@ it.skipIf(!HAS_SERVERS).each([
   expect(idsOf(await run.take(1))).toEqual([1])
 })
 
-it.skipIf(!HAS_SERVERS)('a snapshot begins again that PostgreSQL has ended because of a deadlock', async () => {
+it.skipIf(!HAS_SERVERS)('a snapshot restarts after PostgreSQL aborts it in a deadlock', async () => {
   await using database = await createDatabase(
     server,
     `${TABLE} PARTITION BY LIST (id); CREATE TABLE part PARTITION OF items DEFAULT; INSERT INTO items VALUES (1);

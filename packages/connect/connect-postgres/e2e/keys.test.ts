@@ -63,7 +63,7 @@ it.skipIf(!HAS_SERVERS)('changes have the new key from the moment that it is the
   expect(remembered()).toEqual([['id', 'number']])
 })
 
-it.skipIf(!HAS_SERVERS)('the rest of a key whose generated column is not published is no key', async () => {
+it.skipIf(!HAS_SERVERS)('a key is not used if its generated column is not published', async () => {
   await using database = await createDatabase(
     server,
     `CREATE TABLE t (shop integer, mail text, folded text GENERATED ALWAYS AS (lower(mail)) STORED, PRIMARY KEY (shop, folded));

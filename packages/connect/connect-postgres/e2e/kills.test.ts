@@ -128,33 +128,30 @@ it.skipIf(!HAS_SERVERS)(`kills lose no change, repeat none and keep their order 
   await worker.kill()
 })
 
-it.skipIf(!HAS_SERVERS)(
-  'a connector that fails leaves others alone: five sinks go on beside one that fails',
-  async () => {
-    await using database = await createDatabase(
-      server,
-      'CREATE TABLE items (id integer PRIMARY KEY); INSERT INTO items VALUES (1)',
-    )
-    const worker = await startWorker('sinks')
-    await configure(worker, 'source', {
-      'connector.class': 'postgres',
-      ...database.properties,
-      'topic.prefix': 'six',
-    })
-    const names = Array.from({ length: 6 }, (_, at) => `sink-${at}`)
-    for (const [at, name] of names.entries()) {
-      const file = join(directory, at === 5 ? 'no/such/folder' : '', name)
-      await configure(worker, name, { 'connector.class': 'file-sink', topics: 'six.public.items', file })
-    }
-    await database.sql.query('INSERT INTO items VALUES (2)')
-    const lines = (name: string): number =>
-      readFileSync(join(directory, name), { flag: 'a+' }).toString().split('\n').length - 1
-    for (const name of names.slice(0, 5)) await expect.poll(() => lines(name)).toBe(2)
-    const taskOfLast = async (): Promise<string> => (await fetch(`${worker.url}/connectors/sink-5/status`)).text()
-    await expect.poll(taskOfLast).toContain('no such file or directory')
-    await worker.kill()
-  },
-)
+it.skipIf(!HAS_SERVERS)('five sinks keep running while another sink fails', async () => {
+  await using database = await createDatabase(
+    server,
+    'CREATE TABLE items (id integer PRIMARY KEY); INSERT INTO items VALUES (1)',
+  )
+  const worker = await startWorker('sinks')
+  await configure(worker, 'source', {
+    'connector.class': 'postgres',
+    ...database.properties,
+    'topic.prefix': 'six',
+  })
+  const names = Array.from({ length: 6 }, (_, at) => `sink-${at}`)
+  for (const [at, name] of names.entries()) {
+    const file = join(directory, at === 5 ? 'no/such/folder' : '', name)
+    await configure(worker, name, { 'connector.class': 'file-sink', topics: 'six.public.items', file })
+  }
+  await database.sql.query('INSERT INTO items VALUES (2)')
+  const lines = (name: string): number =>
+    readFileSync(join(directory, name), { flag: 'a+' }).toString().split('\n').length - 1
+  for (const name of names.slice(0, 5)) await expect.poll(() => lines(name)).toBe(2)
+  const taskOfLast = async (): Promise<string> => (await fetch(`${worker.url}/connectors/sink-5/status`)).text()
+  await expect.poll(taskOfLast).toContain('no such file or directory')
+  await worker.kill()
+})
 
 /** Writes transactions of random size, and resumes after the database restarts. */
 class Writer {

@@ -15,7 +15,7 @@ afterAll(async () => {
 /** The timeout settings that exist in PostgreSQL 15. */
 const LIMITS = ['statement_timeout', 'lock_timeout', 'idle_in_transaction_session_timeout', 'idle_session_timeout']
 
-it.skipIf(!HAS_SERVERS)('a snapshot takes longer than the limits that the database has for programs', async () => {
+it.skipIf(!HAS_SERVERS)("a snapshot can outlast the database's default timeouts", async () => {
   await using database = await createDatabase(
     server,
     `CREATE TABLE first (id integer PRIMARY KEY); INSERT INTO first SELECT generate_series(1, 5);

@@ -43,7 +43,7 @@ it.skipIf(!HAS_SERVERS)(
 )
 
 it.skipIf(!HAS_SERVERS)(
-  'deletions after the first rows of a snapshot that was interrupted follow the next one',
+  'deletes of rows from an interrupted snapshot are emitted after the next snapshot',
   async () => {
     await using database = await createDatabase(server, TABLE)
     const { sql, read } = database
@@ -296,7 +296,7 @@ it.skipIf(!HAS_SERVERS)(
   },
 )
 
-it.skipIf(!HAS_SERVERS)('the position is not kept by a slot when only the rows are wanted', async () => {
+it.skipIf(!HAS_SERVERS)('no slot is kept in snapshot-only mode', async () => {
   await using database = await createDatabase(server, `${TABLE}; INSERT INTO items VALUES (1)`)
   await using run = await database.read({ 'snapshot.mode': 'initial_only' })
   expect(idsOf(await run.take(1))).toEqual([1])

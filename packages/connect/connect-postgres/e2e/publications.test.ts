@@ -22,7 +22,7 @@ afterAll(async () => {
 const isReading = (run: { readonly reports: { readonly statuses: readonly string[] } }) => (): boolean =>
   run.reports.statuses.at(-1)?.startsWith('reading changes') === true
 
-describe.skipIf(!HAS_SERVERS)('programs can update and delete rows without a key', () => {
+describe.skipIf(!HAS_SERVERS)('applications can update and delete rows without a key', () => {
   const KEYLESS = [
     'CREATE TABLE visits (page text)',
     'CREATE TABLE visits (page text PRIMARY KEY); ALTER TABLE visits REPLICA IDENTITY NOTHING',
@@ -53,7 +53,7 @@ describe.skipIf(!HAS_SERVERS)('programs can update and delete rows without a key
 const COPY =
   'BEGIN; CREATE TABLE next (LIKE t INCLUDING ALL); INSERT INTO next TABLE t; DROP TABLE t; ALTER TABLE next RENAME TO t; COMMIT'
 
-it.skipIf(!HAS_SERVERS)('the status says which tables of the lists are not there, until they are', async () => {
+it.skipIf(!HAS_SERVERS)('the status names the listed tables that do not exist, until they do', async () => {
   await using database = await createDatabase(server, 'CREATE TABLE orders (id integer PRIMARY KEY)')
   const { sql, read } = database
   const lists = {
@@ -96,7 +96,7 @@ describe.skipIf(!HAS_SERVERS)('a table that is created later', () => {
   const isWaiting = ({ reports }: SourceRun): boolean =>
     reports.statuses.at(-1)?.endsWith('that write to public.later') === true
 
-  it('comes with its first rows, and then with its changes', async () => {
+  it('is captured with its existing rows, and then its changes', async () => {
     await using database = await createDatabase(server, 'CREATE TABLE orders (id integer PRIMARY KEY)')
     const { sql, read } = database
     await using run = await read({ 'snapshot.mode': 'no_data' })
@@ -123,7 +123,7 @@ describe.skipIf(!HAS_SERVERS)('a table that is created later', () => {
   it.each([
     ['the first search finds it', LATER],
     ['the connection is lost before a search finds it', `${LATER}; ${DISCONNECT}`],
-  ])('comes with its rows if %s', async (_, statements) => {
+  ])('is captured with its rows if %s', async (_, statements) => {
     await using database = await createDatabase(server, 'CREATE TABLE orders (id integer PRIMARY KEY)')
     const creating = beforeNextSearch(() => database.sql.query(statements))
     await using run = await database.read({ 'snapshot.mode': 'no_data' })
@@ -203,7 +203,7 @@ describe.skipIf(!HAS_SERVERS)('a table that is created later', () => {
     expect((await third.take(1)).map(changeOf)).toEqual([['c', { id: 3 }]])
   })
 
-  it('comes when it is not locked any more, and holds up nothing until then', async () => {
+  it('is captured once it is unlocked, and blocks nothing until then', async () => {
     await using database = await createDatabase(server, 'CREATE TABLE orders (id integer PRIMARY KEY)')
     const { sql, read, properties } = database
     await using run = await read()
@@ -222,7 +222,7 @@ describe.skipIf(!HAS_SERVERS)('a table that is created later', () => {
     expect(idsOf(await run.take(1))).toEqual([1])
   })
 
-  it('comes although programs are always writing into it', async () => {
+  it('is captured although applications write to it constantly', async () => {
     await using database = await createDatabase(server, 'CREATE TABLE orders (id integer PRIMARY KEY)')
     const { sql, read, properties } = database
     await using run = await read()
@@ -271,7 +271,7 @@ describe.skipIf(!HAS_SERVERS)('a table that is created later', () => {
     expect(error).toBeInstanceOf(LostConnection)
   })
 
-  it('comes to each of two connectors that read the database', async () => {
+  it('is captured by both connectors that read the database', async () => {
     await using database = await createDatabase(server, 'CREATE TABLE orders (id integer PRIMARY KEY)')
     const { sql, read, properties } = database
     await using one = await read()
@@ -339,7 +339,7 @@ it.skipIf(!HAS_SERVERS)('a first start that was interrupted leaves nothing that 
   expect(idsOf(await second.take(1))).toEqual([2])
 })
 
-describe.skipIf(!HAS_SERVERS)('a publication that was created again does not have the changes before', () => {
+describe.skipIf(!HAS_SERVERS)('a recreated publication lacks the earlier changes', () => {
   const AGAIN = ['', 'CREATE PUBLICATION dbz_publication FOR ALL TABLES']
   it.each(AGAIN)('%s', async (creation) => {
     const tables = 'CREATE TABLE t (id integer PRIMARY KEY); CREATE PUBLICATION dbz_publication FOR ALL TABLES'

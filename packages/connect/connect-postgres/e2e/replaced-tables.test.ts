@@ -303,7 +303,7 @@ describe.skipIf(!HAS_SERVERS)('a topic that has missed deletions', () => {
   })
 })
 
-it.skipIf(!HAS_SERVERS)('maintenance of tables and of the catalog lets no table be read again', async () => {
+it.skipIf(!HAS_SERVERS)('table and catalog maintenance causes no table to be reread', async () => {
   const tables = `CREATE SCHEMA shop; CREATE TABLE shop.orders (id integer PRIMARY KEY) PARTITION BY LIST (id);
     ${COPY}; ALTER TABLE shop.orders ATTACH PARTITION shop.copy FOR VALUES IN (2, 3, 4)`
   await using database = await createDatabase(server, tables)

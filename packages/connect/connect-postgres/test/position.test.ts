@@ -18,7 +18,7 @@ const POSITION = {
   progress: {},
 }
 
-it('an offset has the position, with the names of Debezium', () => {
+it("an offset stores the position under Debezium's field names", () => {
   expect(toOffset(POSITION)).toMatchObject({ lsn: 90, lsn_proc: 90, lsn_commit: 100, lsn_events_processed: 2, txId: 7 })
   expect(parsePosition(toOffset(POSITION))).toEqual(POSITION)
   const between = { ...POSITION, done: 0 }

@@ -15,7 +15,7 @@ import {
 const read = <Value>(reader: (bytes: Buffer, start: number, end: number) => Value, text: string): Value =>
   reader(Buffer.from(`..${text}..`), 2, 2 + text.length)
 
-describe('the texts of PostgreSQL', () => {
+describe("PostgreSQL's text formats", () => {
   it('keep integers exact', () => {
     expect(
       ['0', '-1', '9007199254740991', '9007199254740993', '-9223372036854775808'].map((text) =>
@@ -24,7 +24,7 @@ describe('the texts of PostgreSQL', () => {
     ).toEqual([0, -1, 9_007_199_254_740_991, 9_007_199_254_740_993n, -9_223_372_036_854_775_808n])
   })
 
-  it('have days of any century', () => {
+  it('support dates of any century', () => {
     const days = (text: string): number | undefined => parseDateTime(text)?.days
     for (const text of ['1970-01-01', '2000-02-29', '1999-12-31', '1600-03-01', '9999-12-31'])
       expect([text, days(text)]).toEqual([text, Date.parse(`${text}T00:00:00Z`) / 86_400_000])
@@ -33,7 +33,7 @@ describe('the texts of PostgreSQL', () => {
     expect(parseDateTime('-infinity')).toBeNull()
   })
 
-  it('have moments in microseconds', () => {
+  it('give timestamps in microseconds', () => {
     expect(parseEpochMicros('1969-12-31 23:59:59.999999')).toBe(-1)
     expect(parseEpochMicros('294276-12-31 23:59:59.999999')).toBe(9_224_318_015_999_999_999n)
     expect(zonedTimestamp('294276-12-31 23:59:59+00', 6)).toBe('+294276-12-31T23:59:59.000000Z')
@@ -72,7 +72,7 @@ describe('the texts of PostgreSQL', () => {
     expect(parseHstore(`"a"=>"${long}"`).get('a') === long).toBe(true)
   })
 
-  it('have bits from the last to the first', () => {
+  it('give bit strings last bit first', () => {
     expect(['1000000001', '0000', '111111111111'].map((text) => [...read(readBits, text)])).toEqual([
       [1, 2],
       [],

@@ -15,14 +15,14 @@ it('an offset says which table each topic follows, which it has followed, and wh
   expect(JSON.parse(topics.text)).toEqual({ 's.a': [1], 's.b': [-2], 's.c': [0], 's.p': [3, '4.8', '5.9'] })
 })
 
-it('a partition that goes is reported once if there are no truncations', () => {
+it('a detached partition is reported once if truncations are skipped', () => {
   const topics = new TopicTables('{"s.p":[3,"4.8","5.9"]}')
   const tables = [table('p', 3, { partitions: ['5.9'] })]
   expect([topics.compare(tables, OPTIONS), topics.compare(tables, OPTIONS)]).toEqual([['s.p'], []])
   expect(topics.needsSnapshot('s.p')).toBe(false)
 })
 
-it('many tables are compressed, and only the last names without a table are kept', () => {
+it('a long table list is compressed, and keeps only the most recently dropped names', () => {
   const topics = new TopicTables(null)
   const tables = Array.from({ length: 10_000 }, (_, at) => table(`orders_${at}`, 16_384 + 7 * at))
   topics.compare(tables, OPTIONS)

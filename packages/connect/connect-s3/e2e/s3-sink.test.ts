@@ -187,7 +187,7 @@ describe.skipIf(!HAS_SERVERS)('the S3 sink and a real server', () => {
     ])
   })
 
-  it('waits while the server is away, and then stores every record once', async () => {
+  it('waits while the server is down, and then stores every record once', async () => {
     const bucket = await first.another('outage')
     const run = await runSink(s3Sink, config(bucket, { 'flush.size': '90', 's3.part.size': String(5 * MB) }), {
       bufferBytes: 8 * MB,

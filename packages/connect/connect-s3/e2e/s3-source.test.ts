@@ -12,7 +12,7 @@ beforeAll(async () => {
 afterAll(() => first?.[Symbol.asyncDispose]())
 
 describe.skipIf(!HAS_SERVERS)('the S3 source and a real server', () => {
-  it('reads back what the sink wrote, and later what comes', async () => {
+  it('reads back what the sink wrote, including later objects', async () => {
     const bucket = await first.another('restored')
     const sink = { ...bucket.config, 'format.class': 'ParquetFormat', 'flush.size': '100' }
     const write = async (offset: number): Promise<void> => {

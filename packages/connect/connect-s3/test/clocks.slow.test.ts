@@ -20,7 +20,7 @@ it.each<[string, Properties, string, string]>([
   ['by the schedule when summer time ends', BERLIN, '2026-10-25T02:55+02:00', '2026-10-25T02:00+01:00'],
   ['by the schedule when the clock is set back', BERLIN, '2036-01-01T12:00Z', '2026-01-01T12:00Z'],
   ['by their age when the clock is set back', { 'rotate.interval.ms': '50' }, '2036-01-01T12:00Z', '2026-01-01T12:00Z'],
-])('ends objects %s', async (_, rotation, before, after) => {
+])('rotates objects %s', async (_, rotation, before, after) => {
   setClock(before)
   const config = { ...server.config, 'format.class': 'JsonFormat', 'flush.size': '100', ...rotation }
   await using run = await runSink(s3Sink, config)

@@ -55,7 +55,7 @@ describe('the S3 sink', () => {
     expect(server.text(server.keys[1] as string)).toBe('{"id":3}\n{"id":4}\n{"id":5}\n')
   })
 
-  it('shows the next object only when the offset of the last one is committed', async () => {
+  it("publishes the next object only after the previous one's offset is committed", async () => {
     const run = await runSink(s3Sink, config())
     await run.put(records(6))
     await expect.poll(() => server.keys.length).toBe(1)
@@ -157,7 +157,7 @@ describe('the S3 sink', () => {
     await expect.poll(directories).toEqual(['events/year=2024/month=05/day=17', 'orders/year=2024/month=05/day=17'])
   })
 
-  it('ends the objects of an hour with the first record of the next one, and not for late records', async () => {
+  it("rotates an hour's objects at the first record of the next hour, but not for late records", async () => {
     const own = { 'partitioner.class': 'HourlyPartitioner', 'timestamp.extractor': 'Record' }
     const hours = { ...own, 'rotate.interval.ms': '3600000', 'flush.size': '1000' }
     await using run = await runSink(s3Sink, config(hours))
@@ -220,7 +220,7 @@ describe('the S3 sink', () => {
     expect(run.rejected.map(({ error }) => error.message)).toEqual([expect.stringContaining('MicroTimestamp')])
   })
 
-  it('hands over records that cannot be stored, and continues', async () => {
+  it('rejects records that cannot be stored, and continues', async () => {
     await using run = await runSink(s3Sink, config({ 'format.class': 'ParquetFormat' }))
     const schema = { type: 'struct', fields: [{ name: 'a', schema: { type: 'int8' } }] } as const
     const put = (value: Data) => run.put([{ topic: 'orders', value }])
@@ -304,7 +304,7 @@ describe('the S3 sink', () => {
     expect(server.text('topics/orders/partition=0/orders+0+0000000000.json')).toBe('1\n4\n')
   })
 
-  it('leaves the unfinished uploads of a partition alone that another task has now', async () => {
+  it('does not abort the uploads of a partition that another task now owns', async () => {
     const own = config({ 'flush.size': '1000', 's3.part.size': String(5 << 20), 's3.part.retries': '0' })
     const record = (partition: number, text: string) => ({
       topic: 'orders',
@@ -328,7 +328,7 @@ describe('the S3 sink', () => {
   })
 
   it.each<Properties>([{ 'format.class': 'ByteArrayFormat' }, { 's3.compression.type': 'gzip' }])(
-    'leaves the unfinished uploads of a sink alone that stores the topic with %j',
+    'does not abort the uploads of another sink that stores the topic with %j',
     async (other) => {
       const own = config({ 'flush.size': '1000', 's3.part.size': String(5 << 20) })
       await using first = await runSink(s3Sink, own)
@@ -362,7 +362,7 @@ describe('the S3 sink', () => {
     )
   })
 
-  it('names the checksum of the parts when an upload begins, if the service knows checksums', async () => {
+  it('declares the part checksum algorithm when an upload starts, if the service supports checksums', async () => {
     const { 'store.url': endpoint = '' } = server.config
     const credentials = { accessKeyId: 'test', secretAccessKey: 'testtest' }
     for (const requestChecksumCalculation of ['WHEN_SUPPORTED', 'WHEN_REQUIRED'] as const) {
@@ -448,7 +448,7 @@ describe('the S3 sink', () => {
     expect(stored.toSorted()).toEqual(['"first 1-0"', '"first 1-1"', '"second 1-0"', '"second 1-1"'])
   })
 
-  it('continues among objects without the id of their topic, and keeps them when the topic begins again', async () => {
+  it('resumes among objects without a topic ID, and keeps them when the topic is recreated', async () => {
     const directory = 'topics/orders/partition=0'
     server.put(`${directory}/orders+0+0000000000.json`, '"old 0"\n')
     server.put(`${directory}/orders+0+0000000001.json`, '"old 1"\n')
@@ -522,7 +522,7 @@ describe('the S3 sink', () => {
       .toMatch(`S3 rejected a request: Injected (Injected, status ${status})`)
   })
 
-  it('repeats requests while S3 has errors', async () => {
+  it('retries requests while S3 returns errors', async () => {
     let errors = 4
     server.intercept = (method) => (method === 'PUT' && errors-- > 0 ? 503 : null)
     await using run = await runSink(s3Sink, config({ 's3.part.retries': '0' }))

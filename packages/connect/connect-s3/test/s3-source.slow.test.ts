@@ -139,7 +139,7 @@ describe('the S3 source', () => {
     ['Parquet', {}],
     ['Json', {}],
     ['Json', { 'partitioner.class': 'FieldPartitioner', 'partition.field.name': 'shop' }],
-  ])('restores the order of a partition whose records took turns in %s files with %j', async (format, more) => {
+  ])('restores the order of a partition whose records are interleaved in %s files with %j', async (format, more) => {
     const field = (name: string, type: 'string' | 'int32') => ({ name, schema: { type, optional: true } })
     const older: Schema = { type: 'struct', version: 1, fields: [field('id', 'int32'), field('shop', 'string')] }
     const newer: Schema = { ...older, version: 2, fields: [...(older.fields ?? []), field('note', 'string')] }
@@ -166,7 +166,7 @@ describe('the S3 source', () => {
     expect([...before, ...idsOf(await second.take(43))]).toEqual(ids)
   })
 
-  it('restores a topic that was created again after the one before it', async () => {
+  it('restores a recreated topic after its predecessor', async () => {
     for (const [id, text] of [
       ['first', 'old'],
       ['second', 'new'],
@@ -281,7 +281,7 @@ describe('the S3 source', () => {
     expect(records[0]?.value.schema?.fields?.map((one) => one.schema.type)).toEqual(['string', 'string', 'int64'])
   })
 
-  it('reads the lists of older writers of Parquet, which have the items in different places', async () => {
+  it('reads the legacy list layouts of older Parquet writers', async () => {
     const list = { repetition_type: 'OPTIONAL', converted_type: 'LIST', num_children: 1 } as const
     const number = (name: string) => ({ name, type: 'INT32', repetition_type: 'REQUIRED' }) as const
     const schema: SchemaElement[] = [
@@ -446,7 +446,7 @@ describe('the S3 source', () => {
     expect(values(await other.take(1))).toEqual([{ id: '1', name: 'Перо' }])
   })
 
-  it('leaves out an object that is in an archive, until it was restored, or fails and names it', async () => {
+  it('skips an archived object until it is restored, or fails with its name', async () => {
     for (const id of [1, 2, 3]) server.put(`in/${id}.json`, `{"id":${id}}\n`)
     const archived = server.objects.get('in/2.json') as StoredObject
     archived.isArchived = true

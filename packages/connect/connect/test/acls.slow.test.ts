@@ -193,7 +193,7 @@ const CASES = SETUPS.flatMap((setup) =>
   return setup === 'one user' || principal !== 'User:worker'
 })
 
-describe.concurrent('a missing ACL is named with its command, and no record is skipped', () => {
+describe.concurrent('a missing ACL is reported with the command to grant it, and no record is skipped', () => {
   it.for(CASES.map((one, at) => ({ ...one, id: `${at}x` })))(
     '$setup: $principal, $operation on the $resourceType $resourceName',
     async ({ setup, index, id }) => {

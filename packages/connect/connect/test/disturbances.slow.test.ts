@@ -26,7 +26,7 @@ const sinkOf = (name: string, task: SinkTask<object>): SinkConnector => ({
 const never = (): Promise<never> => new Promise(() => undefined)
 
 describe('a worker', () => {
-  it('starts other tasks although one does not end, and closes the connections of that one', async () => {
+  it("starts other tasks although one task hangs, and closes that task's connections", async () => {
     let [calls, stops] = [0, 0]
     const put = (): Promise<void> => {
       calls++

@@ -12,7 +12,7 @@ it.each([
   ['http://search:9200/path?mail=a@b', null],
   ['jdbc:postgresql://ada:${file:/s:pw}@db/shop', null],
   ['ada@example.com', null],
-])('an answer has no password of %s', (value, shown) => {
+])('a response hides the password in %s', (value, shown) => {
   expect(withoutPasswords(value)).toBe(shown ?? value)
   expect(restoreSecrets(withoutPasswords(value), value)).toBe(value)
 })
@@ -36,7 +36,7 @@ it.each([
   expect(isReference(value)).toBe(expected)
 })
 
-it('leaves out secrets in every form that errors have them in', () => {
+it('redacts secrets in every form in which errors quote them', () => {
   const secrets = new Secrets()
   for (const value of ['Sword+Fish', 'ada:longpassword', 'no', 'true']) secrets.add(value)
   expect(secrets.redact('xSword+Fishx sword%2Bfish longpassword no not true')).toBe(
@@ -52,7 +52,7 @@ it('leaves out secrets in every form that errors have them in', () => {
   expect([error.message, error.stack, (error.cause as Error).message].join()).not.toContain('Sword')
 })
 
-it('leaves out secrets in all parts of an error', () => {
+it('redacts secrets in all parts of an error', () => {
   const secrets = new Secrets()
   secrets.add('swordfish')
   const hidden = (error: unknown): string => inspect(secrets.redactError(error), { depth: 10, showHidden: true })

@@ -11,7 +11,7 @@ const connector: SourceConnector = {
   createTask: () => ({ poll: async () => [] }),
 }
 
-it('names the settings of a connector that it ignores, and those that nobody knows', () => {
+it("names a connector's ignored and unknown settings", () => {
   const used = { name: 'one', url: 'x', 'mask.8': 'name', 'transforms.key.type': 'ValueToKey' }
   expect(keysWithoutEffect(connector, { ...used, old: 'x', uri: 'x' })).toEqual(['old', 'uri'])
   const { hasKey: _, ...simple } = connector

@@ -107,7 +107,7 @@ it('a sink that gives partitions up is notified if they were lost while it still
 })
 
 it.each(['STARTED', 'STOPPED'])(
-  'a worker that has lost the lead changes no tasks of a connector that is %s',
+  'a worker that has lost leadership changes no tasks of a connector that is %s',
   async (target) => {
     const stored = {
       name: 'list',

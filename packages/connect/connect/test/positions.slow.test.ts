@@ -137,7 +137,7 @@ it('commits more often than transactions time out, however long their interval i
   expect(values).toEqual(values.map((_, at) => String(at + 1)))
 })
 
-it('begins soon although a killed worker has left a transaction open for a connector that is paused', async () => {
+it('starts promptly although a killed worker left a transaction open for a paused connector', async () => {
   const numbers = new Numbers('beside')
   numbers.available = 5
   const properties = { 'group.id': 'beside', 'exactly.once.source.support': 'enabled' }
@@ -158,7 +158,7 @@ it('begins soon although a killed worker has left a transaction open for a conne
   await producer.close({ timeoutMs: 0 }).catch(() => undefined)
 })
 
-it('writes nothing after a transaction that the cluster has aborted, before its records have come again', async () => {
+it('writes nothing after an aborted transaction until its records are rewritten', async () => {
   const numbers = new Numbers('aborted')
   Object.assign(numbers, { pauseMs: 100, transaction: 30, available: 60 })
   const properties = { 'group.id': 'aborted', 'exactly.once.source.support': 'enabled' }

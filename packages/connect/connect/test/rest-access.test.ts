@@ -61,7 +61,7 @@ function statusWith(headers: Readonly<Record<string, string>>, path = '/connecto
   })
 }
 
-it('answers programs that know it, and no pages of strangers', async () => {
+it('serves legitimate clients, but not foreign web pages', async () => {
   expect(await statusWith({})).toBe(200)
   expect(await statusWith({ host: 'connect.example.com' })).toBe(200)
   expect(await statusWith({ host: 'evil.example.com' })).toBe(403)
@@ -96,7 +96,7 @@ it('shows no password, and keeps it when a changed configuration is sent back', 
   expect(JSON.stringify(classless)).not.toContain(PASSWORD)
 })
 
-it('repeats in no error what was filled in from a variable', async () => {
+it('never includes a value from an environment variable in an error', async () => {
   const filled = '${env:MILLRACE_TEST_FILLED}'
   const wrong = await ask(worker, 'PUT', '/connectors/wrong/config', { ...CONFIG, count: `x${filled}` })
   expect(wrong).toMatchObject({ status: 400 })

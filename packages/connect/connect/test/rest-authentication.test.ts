@@ -81,7 +81,7 @@ it('answers probes without credentials, and gives metrics only with them', async
   expect((await callRest(workers[0], '/connectors?/health')).status).toBe(401)
 })
 
-it('passes requests and the wishes of tasks on to the leader', async () => {
+it("forwards REST requests and tasks' reconfiguration requests to the leader", async () => {
   const config = JSON.stringify({ 'connector.class': 'dividing' })
   const created = await Promise.all(
     workers.map((worker, at) =>

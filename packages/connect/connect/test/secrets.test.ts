@@ -71,7 +71,7 @@ it.each([
   ])
 })
 
-it('takes the last value of a key that stands twice, and reads files in Latin-1, as Java does', async () => {
+it('uses the last value of a duplicate key, and reads files as Latin-1, as Java does', async () => {
   const path = join(directory, 'changed.properties')
   writeFileSync(path, 'password=old\n# since May\npassword=Grün\n', 'latin1')
   expect(await resolveReferences({ ...SETTINGS, login: `\${file:${path}:password}` })).toMatchObject({ login: 'Grün' })

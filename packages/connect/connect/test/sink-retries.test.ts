@@ -25,7 +25,7 @@ class SmallTask implements SinkTask<object> {
   }
 }
 
-it('hands records over again as soon as a commit has freed capacity, however often there was none', async () => {
+it('retries records as soon as a commit frees capacity, however many attempts have failed', async () => {
   const small: SinkConnector = {
     kind: 'sink',
     name: 'small',

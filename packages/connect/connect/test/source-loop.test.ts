@@ -2,7 +2,7 @@ import { expect, it } from 'vitest'
 import type { SourceContext } from '../src/connector.ts'
 import { runSourceTask } from '../src/tasks/source-loop.ts'
 
-it('gives up a task that does not stop, and says so', async () => {
+it('abandons a task that does not stop, and reports it', async () => {
   const stopController = new AbortController()
   const warnings: string[] = []
   const log = { warn: (_fields: object, event: string) => void warnings.push(event) }

@@ -14,7 +14,7 @@ const measuring: SourceConnector = {
   }),
 }
 
-it('shows what a task measures only while it runs', async () => {
+it("shows a task's gauges only while it runs", async () => {
   await using cluster = await startCluster()
   await using worker = await startTestWorker(cluster, { connectors: [measuring] })
   await create(worker, 'own', { 'connector.class': 'measuring' })

@@ -40,7 +40,7 @@ afterAll(async () => {
 
 const CONFIG = { 'connector.class': 'counting', topics: 'any', 'tasks.max': '2' }
 
-it('shows a change at once at the worker that was asked for it, although another one leads', async () => {
+it('a worker that is not the leader shows a change as soon as it has forwarded it', async () => {
   for (let time = 0; time < 5; time++) {
     const config = { ...CONFIG, time: String(time) }
     expect((await ask(other, 'PUT', '/connectors/shown/config', config)).status).toBe(time === 0 ? 201 : 200)

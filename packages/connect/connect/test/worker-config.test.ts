@@ -18,7 +18,7 @@ it.each(['listeners.https.ssl.keystore.location', 'rest.extension.classes'])(
   },
 )
 
-it('the file of a standalone worker, or of a connector, is refused with the difference', () => {
+it('the file of a standalone worker or of a connector is rejected with an explanation', () => {
   const { 'group.id': group } = SETTINGS
   const standalone = { 'bootstrap.servers': 'localhost:9092', 'offset.storage.file.filename': '/tmp/connect.offsets' }
   expect(() => readWorkerConfig(standalone)).toThrow(

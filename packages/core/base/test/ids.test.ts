@@ -20,7 +20,7 @@ describe('an id', () => {
     )
   })
 
-  test('is not any other text', () => {
+  test('cannot be text in any other format', () => {
     const others = [
       '',
       ZERO_UUID.slice(1),

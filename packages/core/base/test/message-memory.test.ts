@@ -3,7 +3,7 @@ import { allocateMessage, recycle } from '../src/index.ts'
 
 const allocate = (bytes: number): Uint8Array => allocateMessage(bytes, (size) => new Uint8Array(size))
 
-test('the memory of a message is reused only after that very message was recycled, and once', () => {
+test("a message's memory is reused only once, and only after that same message is recycled", () => {
   const first = allocate(100_000)
   const isReused = (): boolean => allocate(100_001).buffer === first.buffer
   recycle(first.subarray(0))

@@ -31,7 +31,7 @@ it('a stored CA signs as before', () => {
   expect(issued.ca).toBe(false)
 })
 
-it('a certificate names hosts by name and address, and begins and ends when it should', () => {
+it('a certificate has the requested host names, IP addresses and validity period', () => {
   const hosts = ['kafka.example', '10.0.0.1', '2001:db8::1', '::ffff:1.2.3.4', '::']
   const { certificate } = ca.issue({
     name: 'node-3',

@@ -29,7 +29,7 @@ describe('a PKCS12 file of keytool or openssl', () => {
     expect(() => readPkcs12(fileOf(name), 'other')).toThrow('the password is wrong')
   })
 
-  it('is refused where it is cut off, damaged, or something else', () => {
+  it('is rejected if it is truncated, damaged or in another format', () => {
     const file = fileOf('java-8.p12')
     for (let length = 0; length < file.length; length += 7)
       expect(() => readPkcs12(file.subarray(0, length), 'pass-word')).toThrow(RangeError)

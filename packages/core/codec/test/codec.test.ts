@@ -129,8 +129,8 @@ describe('primitive types', () => {
   })
 })
 
-describe('a value with a length', () => {
-  test('is compact in flexible versions only', () => {
+describe('a length-prefixed value', () => {
+  test('is compact only in flexible versions', () => {
     expect(sent(string, 'añ')).toEqual(seen('añ', '0003 61c3b1', '04 61c3b1'))
     expect(sent(string, '')).toEqual(seen('', '0000', '01'))
     expect(sent(bytes, hex('0102'))).toEqual(seen(hex('0102'), '00000002 0102', '03 0102'))
@@ -139,7 +139,7 @@ describe('a value with a length', () => {
     expect(sent(array(string), ['a'])).toEqual(seen(['a'], '00000001 0001 61', '02 02 61'))
   })
 
-  test('is null as -1, and as 0 in the compact form', () => {
+  test('encodes null as -1, and as 0 in the compact form', () => {
     expect(sent(nullableString, null)).toEqual(seen(null, 'ffff', '00'))
     expect(sent(nullableRecords, null)).toEqual(seen(null, 'ffffffff', '00'))
     expect(sent(nullableArray(int32), null)).toEqual(seen(null, 'ffffffff', '00'))

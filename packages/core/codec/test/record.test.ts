@@ -73,7 +73,7 @@ describe('a key or value of a coordinator log', () => {
   const OffsetKey = record({ type: 1, name: 'OffsetKey', versions: [0, 0], fields: { group: string } })
   const keys = recordRegistry([OffsetKey])
 
-  test('a value follows its version', () => {
+  test('a value is prefixed with its version', () => {
     expect(toHex(encodeVersioned(Value, 3, { protocol: 'r' }))).toBe('0003000172')
     expect(decodeVersioned(Value, encodeVersioned(Value, 4, { protocol: 'r' }))).toEqual({
       version: 4,
@@ -83,7 +83,7 @@ describe('a key or value of a coordinator log', () => {
     expect(() => decodeVersioned(Value, Uint8Array.of(0xff, 0xff, 0, 0))).toThrow(DecodeError)
   })
 
-  test('a key follows its type, and is null for an unknown type', () => {
+  test('a key is prefixed with its type, and decodes to null if the type is unknown', () => {
     expect(toHex(encodeKey(OffsetKey, { group: 'g' }))).toBe('0001000167')
     expect(decodeKey(keys, encodeKey(OffsetKey, { group: 'g' }))).toEqual({
       name: 'OffsetKey',

@@ -53,7 +53,7 @@ describe('recorded frames of other clients and brokers decode, and encode to the
   })
 })
 
-test('the answer to an ApiVersions request of a too new version has the same bytes as in Kafka', () => {
+test("the response to an unsupported ApiVersions version has the same bytes as Kafka's", () => {
   const [theirs] = goldenFrames().filter(({ api, version }) => api === ApiVersionsApi && version === 9)
   expect(theirs).toBeDefined()
   expect(hex(encodeUnsupportedApiVersions(7))).toBe(framed(theirs?.frame ?? new Uint8Array(0)))

@@ -100,11 +100,11 @@ describe('a produced batch', () => {
       { timestampType: 'LogAppendTime' },
       32,
     ],
-  ])('%s is answered as it should', (_, bytes, limits, code) => {
+  ])('%s gets the expected error code', (_, bytes, limits, code) => {
     expect(check(bytes, limits)).toBe(code)
   })
 
-  it('is refused with a message that has the setting', () => {
+  it('is rejected with a message that names the setting', () => {
     expect(checkProducedBatch(batch(), { ...RULES, maxMessageBytes: 60 })).toMatchObject({
       message: expect.stringContaining('max.message.bytes of the topic is 60'),
     })
@@ -137,7 +137,7 @@ describe('the records of a produced batch', () => {
     ['of time -2', [-2], {}, ErrorCode.INVALID_TIMESTAMP],
     ['of time 2^52', [2 ** 52], {}, ErrorCode.INVALID_TIMESTAMP],
     ['far ahead on a topic of log-append time', [NOW * 2], { timestampType: 'LogAppendTime' }, ErrorCode.NONE],
-  ])('%s are answered as they should', (_, timestamps, limits, code) => {
+  ])('%s get the expected error code', (_, timestamps, limits, code) => {
     const bytes = batch({}, ...timestamps.map((timestamp) => record(timestamp)))
     expect(inspect(bytes, limits).error).toBe(code)
   })

@@ -127,7 +127,7 @@ describe('data of other writers', () => {
     }
   })
 
-  it('the LZ4 frames that are written have blocks that do not refer to each other, as old clients need it', () => {
+  it('written LZ4 frames have independent blocks, as old clients require', () => {
     const large = new Uint8Array(300_000).fill(7)
     const [magic, flags] = [compress('lz4', large).subarray(0, 4), compress('lz4', large)[4] as number]
     expect([...magic]).toEqual([0x04, 0x22, 0x4d, 0x18])
@@ -161,7 +161,7 @@ describe('data of other writers', () => {
     }
   })
 
-  it('gzip of several members is read, and gzip and zstd of any level', () => {
+  it('multi-member gzip is read, as are gzip and zstd of any level', () => {
     const two = Buffer.concat([bytes, bytes])
     expect(Buffer.compare(inflate('gzip', Buffer.concat([gzipSync(bytes), gzipSync(bytes)]), 1 << 20), two)).toBe(0)
     for (const level of [1, 9])

@@ -25,7 +25,7 @@ const printed = readFileSync(join(golden, 'kafka-4.3.tsv'), 'utf8').trimEnd().sp
 const batches = splitBatches(segment)
 const text = (bytes: Uint8Array | null): string => (bytes === null ? '' : Buffer.from(bytes).toString())
 
-describe("a segment of Apache Kafka's", () => {
+describe('a segment written by Apache Kafka', () => {
   it('consists of complete batches with correct CRCs and no gap', () => {
     expect(batches.reduce((sum, batch) => sum + batch.length, 0)).toBe(segment.length)
     let next = 0

@@ -104,7 +104,7 @@ it('the batches that Kafka writes are decompressed in reused memory, with every 
   }
 })
 
-describe('a zstd frame that only a decoder with room for all of it can read is left to `inflate`', () => {
+describe('a zstd frame that a streaming decoder cannot read is left to `inflate`', () => {
   it('if it refers to bytes outside its window', () => {
     const part = Buffer.from(Array.from({ length: 1000 }, (_, i) => i ** 3).join())
     const params = { [constants.ZSTD_c_windowLog]: 19 }

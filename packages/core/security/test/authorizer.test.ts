@@ -78,7 +78,7 @@ describe('an ACL', () => {
     expect(may([...allow, 'deny User:bob READ topic orders'], READ)).toBe(true)
   })
 
-  test('that allows to use a resource also allows to describe it, but one that denies the use does not deny that', () => {
+  test('implies Describe when it allows an operation, but not when it denies one', () => {
     for (const operation of ['READ', 'WRITE', 'DELETE', 'ALTER'])
       expect(may([`allow User:ann ${operation} topic orders`], DESCRIBE)).toBe(true)
     expect(may(['allow User:ann CREATE topic orders'], DESCRIBE)).toBe(false)
@@ -148,7 +148,7 @@ test('the allowed operations of a resource are bits', () => {
   expect(ALTER_CONFIGS).toBe(11)
 })
 
-test('the authorizer is configured as in Kafka, and never missing because of a mistake', () => {
+test('the authorizer is configured as in Kafka, and a mistake never silently disables it', () => {
   const create = (properties: Record<string, string>) =>
     createAuthorizer(new Map(Object.entries(properties)), tableOf([]))
   const name = 'org.apache.kafka.metadata.authorizer.StandardAuthorizer'
@@ -161,12 +161,12 @@ test('the authorizer is configured as in Kafka, and never missing because of a m
   expect(authorizer?.isAllowed(caller('bob'), READ, TOPIC, 't')).toBe(false)
 })
 
-describe('the memory for decisions has a limit', () => {
+describe('the decision cache', () => {
   const MIB = 1024 * 1024
   const create = (): StandardAuthorizer =>
     new StandardAuthorizer(tableOf(['allow User:* READ topic a*']), { superUsers: [], allowWithoutAcls: false })
 
-  test('however many names a client asks about', () => {
+  test('stays bounded however many names a client uses', () => {
     const authorizer = create()
     const isWrong = (at: number): boolean =>
       authorizer.isAllowed(ANN, READ, at % 2 === 0 ? TOPIC : GROUP, `a${at}`) !== (at % 2 === 0)
@@ -174,7 +174,7 @@ describe('the memory for decisions has a limit', () => {
     expect(authorizer.keptBytes).toBeLessThan(5 * MIB)
   })
 
-  test('however long they are: no topic has such a name', () => {
+  test('stays bounded for names longer than any topic name', () => {
     const authorizer = create()
     authorizer.isAllowed(ANN, READ, TOPIC, 'a')
     const before = authorizer.keptBytes
@@ -183,7 +183,7 @@ describe('the memory for decisions has a limit', () => {
     expect(authorizer.keptBytes).toBe(before)
   })
 
-  test('and all callers together have one, however many connect', () => {
+  test('stays bounded however many callers connect', () => {
     const authorizer = create()
     const callers = Array.from({ length: 100 }, (_, at) => caller(`user-${at}`))
     const names = Array.from({ length: 5_000 }, (_, at) => `a${'b'.repeat(200)}${at}`)
@@ -192,7 +192,7 @@ describe('the memory for decisions has a limit', () => {
     for (const one of callers) expect(authorizer.isAllowed(one, READ, TOPIC, 'a')).toBe(true)
   })
 
-  test('and a change of the ACLs frees that of callers who are gone', () => {
+  test('frees the entries of departed callers when the ACLs change', () => {
     const table = tableOf([])
     const authorizer = new StandardAuthorizer(table, { superUsers: [], allowWithoutAcls: false })
     authorizer.isAllowed(ANN, READ, TOPIC, 'a')
@@ -203,7 +203,7 @@ describe('the memory for decisions has a limit', () => {
     expect(authorizer.keptBytes).toBe(before)
   })
 
-  test('and the connections of one principal from one address share it', () => {
+  test('is shared by the connections of one principal from one address', () => {
     const authorizer = create()
     authorizer.isAllowed(caller('ann'), READ, TOPIC, 'a')
     const before = authorizer.keptBytes

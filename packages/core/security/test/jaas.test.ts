@@ -35,7 +35,7 @@ test.each([
   ["a.PlainLoginModule required user_a='hush;", 'quotation mark'],
   ['a.PlainLoginModule required user_a "hush";', 'after "user_a"'],
   ['a.PlainLoginModule required "hush"="x";', 'after "required"'],
-])('%s is refused without its passwords', (text, reason) => {
+])('%s is rejected without revealing its passwords', (text, reason) => {
   expect(parseJaas(text)).toContain(reason)
   expect(parseJaas(text)).not.toContain('hush')
 })

@@ -146,7 +146,7 @@ describe('combinations of broker settings that Kafka refuses', () => {
     // These are valid because, unlike in Kafka, a default adapts to an explicitly set value.
     'group.consumer.min.heartbeat.interval.ms=5000',
     'group.consumer.session.timeout.ms=6000',
-  ])('are not "%s"', (settings) => {
+  ])('do not include "%s"', (settings) => {
     expect(brokerConfigConflicts(propertiesOf(settings))).toEqual([])
   })
 })

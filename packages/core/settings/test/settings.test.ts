@@ -49,7 +49,7 @@ describe('the declarations', () => {
     expect(TOPIC_KEYS.size).toBe(45)
   })
 
-  test('every broker setting with the default of a topic setting exists', () => {
+  test('every broker setting that supplies a topic default exists', () => {
     const missing = [...TOPIC_KEYS.values()].flatMap((key) =>
       key.brokerKeys.filter(({ name }) => !BROKER_KEYS.has(name)),
     )

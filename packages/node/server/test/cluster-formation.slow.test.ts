@@ -54,7 +54,7 @@ describe('a node that belongs to a cluster', () => {
   it.each([
     ['another folder becomes the first one', ['log.dirs=/new,/old']],
     ['metadata.log.dir is set', ['log.dirs=/old', 'metadata.log.dir=/new']],
-  ])('uses its metadata log where it is when %s', async (_what, changed) => {
+  ])('keeps using its metadata log in the old directory when %s', async (_what, changed) => {
     const machine = new Machine()
     const clusterId = await machine.run('log.dirs=/old')
     expect(clusterId).toHaveLength(22)
@@ -89,7 +89,7 @@ describe('a node without a cluster', () => {
     return stop
   }
 
-  it('creates none while a directory cannot be read, which may belong to one', async () => {
+  it('does not create a cluster while a directory is unreadable and may belong to one', async () => {
     const machine = new Machine()
     machine.failing = '/b'
     expect(await stopOf(machine, 'log.dirs=/a,/b')).toMatchObject({
@@ -100,7 +100,7 @@ describe('a node without a cluster', () => {
     expect(await machine.run('log.dirs=/a,/b')).toHaveLength(22)
   })
 
-  it('creates none if a directory has the data of one', async () => {
+  it('does not create a cluster if a directory has cluster data', async () => {
     const machine = new Machine()
     await openDirectories(memoryWorld({ name: 'node', disk: machine.disk }), ['/a'], 1)
     await fromCallback<void>((done) => machine.disk.mkdir('/a/orders-0', done))

@@ -56,7 +56,7 @@ describe('a directory of log.dirs', () => {
     },
   )
 
-  it('is used only after a sync, because the process that formatted it may have been killed before its own', async () => {
+  it('is synced before use, because the process that formatted it may have been killed before its sync', async () => {
     const fault = { folder: '/nowhere' }
     const { world } = worldWith(fault, 'EIO')
     await openDirectories(world, ['/var/data'], 1)
@@ -81,7 +81,7 @@ describe('a directory of log.dirs', () => {
     ['data\n1', 'a single backslash'],
     ['${HOME}/data', '$'],
     ['/var/data # on the SSD', 'a comment after a value'],
-  ])('is not created as %s, unless it has this name already', async (path, what) => {
+  ])('is not created with the name %s, but is used if it already exists', async (path, what) => {
     const { world, disk } = worldWith({ folder: '/nowhere' }, 'EIO')
     await expect(openDirectories(world, [path], 1)).rejects.toThrow(
       `There is no directory ${path}, and ${what} has no meaning in log.dirs.`,
@@ -92,7 +92,7 @@ describe('a directory of log.dirs', () => {
   })
 })
 
-describe('a directory of another system', () => {
+describe('a directory on another operating system', () => {
   it('is formatted although the file manager has left its files there', async () => {
     const { world, disk } = worldWith({ folder: '/nowhere' }, 'EIO')
     await new Promise<void>((resolve) => disk.mkdir('/data', () => resolve()))
@@ -100,7 +100,7 @@ describe('a directory of another system', () => {
     expect(await openDirectories(world, ['/data'], 1)).toMatchObject([{ failure: null }])
   })
 
-  it('is not used before the directories above a path of Windows are synced', async () => {
+  it('is not used until the parents of its Windows path are synced', async () => {
     const { world } = worldWith({ folder: 'C:\\' }, 'EIO')
     await expect(openDirectories(world, [String.raw`C:\my data\n1`], 1)).rejects.toThrow('the sync failed')
   })
@@ -114,7 +114,7 @@ describe('a directory into which the metadata log was moved', () => {
     return world
   }
 
-  it('is formatted if the node has another one', async () => {
+  it('is formatted if the node has another formatted directory', async () => {
     const found = await openDirectories(await moved('__cluster_metadata'), ['/data', '/metadata'], 1)
     expect(found.map(({ failure }) => failure)).toEqual([null, null])
   })

@@ -38,7 +38,7 @@ describe('the HTTP endpoint', () => {
     return head.toString('latin1', 0, 300)
   }
 
-  test('has 64 connections, and closes the idlest one for the next', async () => {
+  test('allows 64 connections, and evicts the longest-idle one for a new connection', async () => {
     await start()
     for (let count = 0; count < 64; count++) await ask('/livez')
     for (const socket of sockets) socket.resume()
@@ -46,7 +46,7 @@ describe('the HTTP endpoint', () => {
     await expect.poll(() => sockets.map(({ closed }) => closed).lastIndexOf(true), { timeout: 5000 }).toBe(0)
   })
 
-  test('answers 32 requests at a time, and the next one may come again after a second', async () => {
+  test('serves 32 requests at a time, and tells the next client to retry after a second', async () => {
     await start()
     for (let count = 0; count < 32; count++) expect(await ask('/long')).toContain('200 OK')
     expect(await ask('/long')).toMatch(/^HTTP\/1.1 503 [^]*retry-after: 1\r\n/i)

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { describeMirrors } from '../src/migration/node-migration.ts'
 
-it('a copy that fails is a warning of its node only after a minute', () => {
+it('a failing mirror causes a health warning only after a minute', () => {
   const topicPartition = { topic: 'orders', partition: 0, source: 'orders', endOffset: 7, sourceEnd: 7 }
   const failing = { ...topicPartition, state: 'copying', problem: 'the source does not answer', warning: null } as const
   expect(describeMirrors([{ ...failing, behindMs: 59_000 }])).toBeNull()

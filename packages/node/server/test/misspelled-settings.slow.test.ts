@@ -45,15 +45,15 @@ function misspelled(key: string): readonly string[] {
   return [...new Set(ways)].filter((one) => one !== key)
 }
 
-describe('a security setting with a wrong letter', () => {
-  it('is looked for in the manual', () => {
+describe('a misspelled security setting', () => {
+  it('is tested for the keys in the manual', () => {
     expect(KEYS).toEqual(
       expect.arrayContaining(['ssl.client.auth', 'listener.name.clients.scram-sha-512.sasl.jaas.config']),
     )
     expect(KEYS.length).toBeGreaterThan(35)
   })
 
-  test.each(KEYS)('stops the start, and the message names %s', (key) => {
+  test.each(KEYS)('prevents startup, with a message that names %s', (key) => {
     for (const wrong of misspelled(key))
       expect([wrong, problemsOf(`${wrong}=5`).join('\n')]).toEqual([
         wrong,
@@ -74,7 +74,7 @@ describe('a security setting with a wrong letter', () => {
     )
   })
 
-  it('stops the start also in a variable', () => {
+  it('also prevents startup in an environment variable', () => {
     const problems = (variables: Readonly<Record<string, string>>): string =>
       readSettings(environmentSettings(variables).settings, 'host')
         .problems.map(({ message }) => message)
@@ -93,12 +93,12 @@ describe('the settings of a listener', () => {
     'listener.name.Inside.Zone-2.ssl.keystore.location=/y',
     'listener.name.CLIENTS.SCRAM-SHA-512.sasl.jaas.config=ScramLoginModule required username="a" password="b";',
     'listener.name.inside.zone-2.max.connections=5',
-  ])('have an effect with dots and upper case in its name: %s', (line) => {
+  ])("take effect if the listener's name has dots and upper case: %s", (line) => {
     const { problems, withoutEffect } = readNodeConfig(`${FILE}${line}\n`, 'host')
     expect([problems, withoutEffect]).toEqual([[], []])
   })
 
-  it('of a Java class are refused with their own reason', () => {
+  it('are rejected with a specific reason if they name a Java class', () => {
     for (const mechanism of ['plain.', 'own-mechanism.', ''])
       expect(problemsOf(`listener.name.clients.${mechanism}sasl.server.callback.handler.class=a.B`)[0]).toContain(
         'it is a Java class, which Millrace cannot run',

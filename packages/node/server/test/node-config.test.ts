@@ -171,7 +171,7 @@ sasl.enabled.mechanisms=SCRAM-SHA-512
       'listener.name.plaintext.ssl.client.auth=required',
       `${SASL_SSL}ssl.truststore.type=PEM\nssl.truststore.location=/y\n`,
     ],
-  ])('does not name %s where it has one', (line, more) => {
+  ])('does not list %s where it has an effect', (line, more) => {
     const { problems, withoutEffect } = readNodeConfig(`${KAFKA_FILE}\n${more}${line}\n`, 'host')
     expect([problems, withoutEffect]).toEqual([[], []])
   })
@@ -211,7 +211,7 @@ sasl.enabled.mechanisms=SCRAM-SHA-512
     expect(config?.logDirs).toEqual(['/a', '/b'])
   })
 
-  it('knows a directory also with another number of slashes', () => {
+  it('recognizes a directory despite extra slashes', () => {
     const lines = 'log.dirs=/a/,/b//c,/a,/\nmetadata.log.dir=/b/c/'
     const { config } = readNodeConfig(`${KAFKA_FILE}${lines}`, 'host')
     expect([config?.logDirs, config?.metadataDir]).toEqual([['/a', '/b/c', '/'], '/b/c'])
@@ -295,7 +295,7 @@ sasl.enabled.mechanisms=SCRAM-SHA-512
     expect(others).toEqual([])
   })
 
-  it('refuses exceptions for addresses without a number', () => {
+  it('rejects per-address overrides without a count', () => {
     const [problem] = problemsOf(`${KAFKA_FILE}max.connections.per.ip.overrides=10.0.0.1:5,10.0.0.2`)
     expect(problem).toContain('must be a list such as')
   })
@@ -351,7 +351,7 @@ sasl.enabled.mechanisms=SCRAM-SHA-512
     )
   })
 
-  it('refuses references to other places in secrets, which would be taken literally', () => {
+  it('rejects config provider references in secrets, which would be taken literally', () => {
     const text = KAFKA_FILE.replace('PLAINTEXT:PLAINTEXT', 'PLAINTEXT:SASL_PLAINTEXT')
     const users = 'listener.name.plaintext.plain.sasl.jaas.config=${file:/etc/secrets:users}'
     expect(problemsOf(`${text}sasl.enabled.mechanisms=PLAIN\n${users}`).join()).toContain(
@@ -364,7 +364,7 @@ sasl.enabled.mechanisms=SCRAM-SHA-512
     ['https://login.example/keys', 0],
     ['http://127.0.0.1:8080/keys', 0],
     ['http://[::1]:8080/keys', 0],
-  ])('warns of keys for tokens that come unencrypted: %s', (url, count) => {
+  ])('warns if token keys are fetched unencrypted: %s', (url, count) => {
     const lines = `${SASL_SSL.replace('SCRAM-SHA-512', 'OAUTHBEARER')}sasl.oauthbearer.expected.issuer=x
 sasl.oauthbearer.expected.audience=x\nlistener.name.plaintext.sasl.oauthbearer.jwks.endpoint.url=${url}`
     const { problems, warnings } = readNodeConfig(`${KAFKA_FILE}\n${lines}`, 'host')
@@ -391,7 +391,7 @@ describe.each([
     expect(problemsOf(`${KAFKA_FILE}${key}=8081`)).toEqual([`13: ${key}=8081: not host:port`])
   })
 
-  it('has no effect on a node that is only a controller, which is said', () => {
+  it('causes a warning on a controller-only node, where it has no effect', () => {
     const { config, warnings } = read(`${key}=:8081`, 'process.roles=controller')
     expect(config?.[service]).toBeNull()
     expect(warnings).toEqual([expect.stringContaining(`${key} has no effect`)])

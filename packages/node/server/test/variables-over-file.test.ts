@@ -135,12 +135,12 @@ describe('the variables of a Kafka container with the file of the image', () => 
     expect(config?.voters).toMatchObject([{ id: 1, address: { host: 'localhost' } }])
   })
 
-  it('do not take the voter of another machine for the node itself', () => {
+  it('do not mistake a voter on another machine for the node itself', () => {
     const file = IMAGE.map((one) => ({ ...one, value: one.value.replace('1@localhost', '1@kafka-1') }))
     expect(read({ KAFKA_NODE_ID: '2' }, file).config?.voters).toMatchObject([{ id: 1 }])
   })
 
-  it('do not make encrypted listeners of the file plain', () => {
+  it("do not downgrade the file's encrypted listeners to plaintext", () => {
     const file = [...IMAGE, ...parseProperties('listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:SSL')]
     const { problems } = read({ KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: 'PLAINTEXT:PLAINTEXT' }, file)
     expect(problems.map(({ message }) => message).join()).toContain('listener CONTROLLER needs a private key')

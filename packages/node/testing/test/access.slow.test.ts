@@ -9,7 +9,7 @@ const KAFKA = readFileSync(new URL('access/kafka.txt', import.meta.url), 'utf8')
 
 // Linux only, because other systems have just one loopback address by default.
 test.runIf(process.platform === 'linux')(
-  'who may do what is the same as with the authorizer of Apache Kafka',
+  "authorization decisions match those of Apache Kafka's authorizer",
   async () => {
     await using cluster = await createTestCluster({ nodes: 1, properties: PROPERTIES })
     const port = Number(cluster.bootstrap[0]?.split(':')[1])

@@ -28,7 +28,7 @@ function reported(records: readonly ChangeRecord[]): readonly string[] {
   return records.flatMap(({ changes }) => changes.map(({ type, name, action }) => `${action} ${type} ${name}`))
 }
 
-test('changes of topics are written once, with what was before, and refused ones are not', async () => {
+test('topic changes are logged once, with their previous values, and rejected ones are not logged', async () => {
   await using cluster = await changingCluster({ nodes: 3 })
   const { admin } = cluster.client
   await admin.createTopic({ name: 'orders', partitions: 2, configs: { 'retention.ms': '1000' } })
@@ -55,7 +55,7 @@ test('changes of topics are written once, with what was before, and refused ones
   expect(new Set(changes.map((change) => change?.id)).size).toBe(1)
 })
 
-test('what stream applications clear by themselves is no change', async () => {
+test('routine cleanup by stream applications is not logged as a change', async () => {
   await using cluster = await changingCluster()
   const { admin } = cluster.client
   for (const name of ['hourly-repartition', 'orders']) {
@@ -70,7 +70,7 @@ test('what stream applications clear by themselves is no change', async () => {
   ])
 })
 
-test('the topic comes again after somebody has deleted it, and begins with who did that', async () => {
+test('the audit topic is recreated after its deletion, and first records who deleted it', async () => {
   await using cluster = await changingCluster()
   const { admin } = cluster.client
   await admin.createTopic({ name: 'orders' })
@@ -85,7 +85,7 @@ test('the topic comes again after somebody has deleted it, and begins with who d
   expect(reported(await changesOf(cluster, 2))).toStrictEqual(['delete topic __changes', 'create topic payments'])
 })
 
-test('a change is written also if its client set almost no time for it and hung up', async () => {
+test('a change is logged even if its client used a tiny timeout and disconnected', async () => {
   await using cluster = await changingCluster({ nodes: 3 })
   const { admin } = cluster.client
   for (const name of ['orders', 'payments']) await admin.createTopic({ name })
@@ -147,7 +147,7 @@ test('changes of users, rules, quotas and settings name who made them, and no se
   expect(records[3]?.changes[0]?.settings).toStrictEqual([{ name: 'producer_byte_rate', from: null, to: '1000' }])
 })
 
-test('a reset of offsets is written, and neither the commits of consumers nor copies are', async () => {
+test('an offset reset is logged, but consumer commits and mirrored offsets are not', async () => {
   await using cluster = await changingCluster({ topics: { orders: { records: [{ value: 'a' }, { value: 'b' }] } } })
   const { client } = cluster
   const consumer = client.consumer({ group: 'billing', topics: ['orders'], from: 'earliest' })

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { createTestCluster } from '../src/index.ts'
 import { eventually } from './eventually.ts'
 
-test('a cluster has a console if the test asks for one, which goes on when nodes are killed', async () => {
+test('a cluster has a console on request, which survives killed nodes', async () => {
   await using cluster = await createTestCluster({
     nodes: 3,
     console: true,

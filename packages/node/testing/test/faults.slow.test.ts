@@ -14,7 +14,7 @@ function within<T>(ms: number, promise: Promise<T>): Promise<T | 'nothing'> {
   return Promise.race([promise, sleep(ms, 'nothing' as const)])
 }
 
-it('a paused node does nothing, and then goes on with everything that was sent to it', async () => {
+it('a paused node does nothing, and on resuming handles everything that was sent to it', async () => {
   await using cluster = await createTestCluster({ topics: { orders: {} } })
   cluster.pause(1)
   const sent = cluster.send('orders', [{ value: 'while paused' }])
@@ -37,7 +37,7 @@ it('a paused leader is replaced, and returns as a follower', async () => {
   expect(await cluster.records('orders')).toHaveLength(1)
 })
 
-it('a cluster closes at once, whatever its nodes suffer from', async () => {
+it('a cluster closes immediately, whatever faults its nodes have', async () => {
   const cluster = await createTestCluster({ nodes: 3, topics: { orders: {} } })
   const consumer = cluster.client.consumer({ group: 'billing', topics: ['orders'] })
   const running = consumer.run(() => undefined)
@@ -109,7 +109,7 @@ it('nodes that cannot reach each other lose a replica, and get it back', async (
   await cluster.inSync('orders', WAIT)
 })
 
-it('a slow network delays each answer, and keeps the order', async () => {
+it('a slow network delays each response, and keeps the order', async () => {
   await using cluster = await createTestCluster({ topics: { orders: {} } })
   cluster.slow(1, 100)
   const begin = performance.now()

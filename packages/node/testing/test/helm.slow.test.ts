@@ -68,7 +68,7 @@ describe.skipIf(spawnSync('helm', ['version']).error !== undefined)('the Helm ch
       .split('\n')
   }
 
-  it('has no faults that Helm knows', () => {
+  it("passes Helm's own checks", () => {
     expect(helm('lint --strict', [])).toMatchObject({ status: 0 })
   })
 
@@ -100,7 +100,7 @@ describe.skipIf(spawnSync('helm', ['version']).error !== undefined)('the Helm ch
     })
   })
 
-  it('gives nodes and their service a schema registry if somebody wants it', () => {
+  it('adds a schema registry to the nodes and their service on request', () => {
     const manifests = render('schemaRegistryPort=8081')
     expect(argumentsOf(manifests, 0)).toContain('schema.registry.listener=:8081')
     const text = JSON.stringify(manifests.filter(({ kind }) => kind === 'Service'))
@@ -192,7 +192,7 @@ describe.skipIf(spawnSync('helm', ['version']).error !== undefined)('the Helm ch
       return config as NodeConfig
     }
 
-    it('leads a node port to each process, which advertises it', () => {
+    it('routes a node port to each process, which advertises it', () => {
       const manifests = render(...NODE_PORTS, OPEN, 'processes=2')
       const text = find(manifests, 'ConfigMap').data['server.properties'] as string
       for (const [index, host] of ['k8s.example', 'k8s.example', '10.0.0.7'].entries()) {

@@ -6,7 +6,7 @@ import { eventually } from './eventually.ts'
 const QUICK = { 'broker.session.timeout.ms': '2000', 'broker.heartbeat.interval.ms': '200' }
 const WAIT = { timeoutMs: 60_000 }
 
-it('a consumer and a new producer get away from a leader that is cut off from the other nodes', async () => {
+it('a consumer and a new producer leave a leader that is cut off from the other nodes', async () => {
   await using cluster = await createTestCluster({ nodes: 3, topics: { orders: {} }, properties: QUICK, http: true })
   await cluster.inSync('orders', WAIT)
   const isolated = await cluster.leader('orders', 0, WAIT)

@@ -4,7 +4,7 @@ import { retryingKafka } from './retrying-kafka.ts'
 
 const TOPIC = 'orders'
 
-test('an idempotent kafkajs producer goes on in a topic that was created again, and loses nothing', async () => {
+test('an idempotent kafkajs producer continues in a recreated topic, and loses nothing', async () => {
   await using cluster = await createTestCluster({ nodes: 1 })
   const { client } = cluster
   await client.admin.createTopic({ name: TOPIC, partitions: 3 })

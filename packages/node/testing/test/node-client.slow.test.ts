@@ -13,7 +13,7 @@ function clientIn(cluster: TestCluster, id: number): Client {
   return world.client({ bootstrap, clientId: 'inside', requestTimeoutMs: 3_000 })
 }
 
-test('a client inside of a node goes on while other nodes are killed and come back', async () => {
+test('an embedded client keeps working while other nodes are killed and restarted', async () => {
   await using cluster = await createTestCluster({ nodes: 3, topics: { orders: { partitions: 3 } } })
   const client = clientIn(cluster, 1)
   const producer = client.producer()

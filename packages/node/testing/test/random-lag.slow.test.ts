@@ -84,7 +84,7 @@ it.each(SEEDS)('for brokers and clients lag begins at the first record that a co
   await expect.poll(() => metric(cluster, 'kafka_consumergroup_group_lag'), LONG_WAIT).toEqual(expected)
 })
 
-it('a group that has only a marker before it has not stopped, and loses nothing when that is deleted', async () => {
+it('a group with only a marker left to read is not stopped, and loses nothing when the marker is deleted', async () => {
   const properties = { ...FEW_PARTITIONS, 'group.lag.interval.ms': '50' }
   await using cluster = await createTestCluster({ nodes: 1, http: true, properties, topics: { t: { partitions: 1 } } })
   const { admin } = cluster.client

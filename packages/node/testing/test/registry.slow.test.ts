@@ -34,7 +34,7 @@ test('send writes keys and values with the formats that it is given', async () =
   expect(await cluster.records('orders', formats)).toMatchObject(records)
 })
 
-test('the registry goes on when nodes are killed, at the same address', async () => {
+test('the registry survives killed nodes, at the same address', async () => {
   await using cluster = await createTestCluster({ nodes: 3, registry: true, timeoutMs: 60_000 })
   const registry = schemaRegistry({ url: cluster.registry, retries: 10 })
   const subjects: string[] = []

@@ -46,7 +46,7 @@ it('the functions of the cluster work, and clients can be cut off', async () => 
   expect(await cluster.records('orders', { count: 2 })).toHaveLength(2)
 })
 
-it('a removed user cannot log in with the password of the file that was replaced', async () => {
+it('a removed user cannot log in with the superseded password from the configuration file', async () => {
   const key = 'listener.name.clients.scram-sha-512.sasl.jaas.config'
   const module = 'org.apache.kafka.common.security.scram.ScramLoginModule'
   const properties = { [key]: `${module} required username="admin" password="old";` }

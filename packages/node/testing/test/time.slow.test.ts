@@ -71,7 +71,7 @@ it('offsets of a group without members expire', async () => {
   await expect.poll(() => groups.offsets('billing')).toEqual([])
 })
 
-it('a member that was silent for longer than its session joins again, and goes on', async () => {
+it('a member that was silent for longer than its session rejoins and continues', async () => {
   const topics = { orders: { records: [{ value: 'first' }] } }
   await using cluster = await createTestCluster({ topics, properties: QUICK_COORDINATORS })
   const seen: string[] = []
@@ -86,7 +86,7 @@ it('a member that was silent for longer than its session joins again, and goes o
   expect(seen).toEqual(['first', 'second'])
 })
 
-it('timers of a paused node run when it goes on', async () => {
+it('the timers of a paused node run when it resumes', async () => {
   await using cluster = await createTestCluster({
     topics: { orders: { configs: { 'retention.ms': '1000' }, records: [{ value: 1 }] } },
   })
@@ -97,7 +97,7 @@ it('timers of a paused node run when it goes on', async () => {
   await expect.poll(() => cluster.records('orders')).toEqual([])
 })
 
-it('a consumer of kafkajs goes on, too', async () => {
+it('a kafkajs consumer also continues', async () => {
   await using cluster = await createTestCluster({ topics: { orders: { records: [{ value: 'first' }] } } })
   const consumer = retryingKafka(cluster).consumer({ groupId: 'mail', ...LONG_SESSION })
   const seen = new Set<string>()

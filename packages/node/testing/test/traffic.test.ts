@@ -53,7 +53,7 @@ test('nodes count what topics and clients write and read, and how long it takes'
   expect(traffic('topic_request_seconds_count', { topic: 'idle' })).toBeNull()
 })
 
-test('a topic that comes again under its name begins anew, and a deleted one disappears', async () => {
+test("a recreated topic's counters start from zero, and a deleted topic's disappear", async () => {
   await using cluster = await createTestCluster({ http: true, topics: { orders: {} } })
   const { admin } = cluster.client
   await cluster.send('orders', [{ value: 'a' }, { value: 'b' }])

@@ -13,7 +13,7 @@ async function committedValues({ client }: TestCluster, topic: string): Promise<
   return values
 }
 
-test('transactions are complete or invisible, whoever of their brokers dies', async () => {
+test('transactions are complete or invisible, whichever broker dies', async () => {
   await using cluster = await createTestCluster(OPTIONS)
   await cluster.client.admin.createTopic({ name: 'left', partitions: 1 })
   await cluster.client.admin.createTopic({ name: 'right', partitions: 1 })

@@ -149,7 +149,7 @@ describe('no promise is rejected without a handler', () => {
 })
 
 describe('a cluster that cannot be reached', () => {
-  it('ends a consumer that starts with the last error, its cause and what to do', async () => {
+  it('fails a starting consumer with the last error, its cause and a fix', async () => {
     await using at = await scene()
     await at.cluster[Symbol.asyncDispose]()
     const bootstrap = at.cluster.ports.map((port) => `127.0.0.1:${port}`)
@@ -164,7 +164,7 @@ describe('a cluster that cannot be reached', () => {
     })
   })
 
-  it('is waited for by a consumer that has joined', async () => {
+  it('does not stop a consumer that has already joined', async () => {
     await using at = await scene({ retryTimeoutMs: 50, requestTimeoutMs: 50 })
     let handled = 0
     const running = at.consumer.run(() => void handled++)
@@ -181,7 +181,7 @@ describe('a cluster that cannot be reached', () => {
 })
 
 describe('an aborted signal', () => {
-  it('ends what belongs to it, after the records under way are handled and committed', async () => {
+  it('closes what it was passed to, after in-progress records are handled and committed', async () => {
     for (const owner of ['client', 'consumer', 'run'] as const) {
       await using at = await scene()
       const { signal, abort } = controller()
@@ -201,7 +201,7 @@ describe('an aborted signal', () => {
     }
   })
 
-  it('that was aborted before ends a consumer at once, without an error', async () => {
+  it('closes a new consumer immediately, without an error', async () => {
     await using at = await scene()
     const signal = AbortSignal.abort()
     const client = at.cluster.client()

@@ -7,7 +7,7 @@ import { within } from './promises.ts'
 const TOPIC = 'orders'
 
 /** An application may begin a graceful shutdown, and then be told to stop immediately. */
-describe('a close that was begun without a limit ends in time when it is called again with one', () => {
+describe('a second close with a timeout cuts short an unlimited close', () => {
   it('of a producer whose broker does not answer', async () => {
     await using cluster = await FakeCluster.with(TOPIC)
     cluster.script(ProduceApi, () => 'silence', Number.POSITIVE_INFINITY)

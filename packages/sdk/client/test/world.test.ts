@@ -47,7 +47,7 @@ it('clients of one process have clocks and timers of their own', async () => {
   expect((await sent[0])?.timestamp).toBe(1_000)
 })
 
-describe('a time of Infinity is no limit', () => {
+describe('Infinity means no time limit', () => {
   it('for connections, requests and the age of metadata', async () => {
     await using cluster = await FakeCluster.with(TOPIC)
     const client = cluster.client({ connectTimeoutMs: forever, requestTimeoutMs: forever, metadataMaxAgeMs: forever })
@@ -68,7 +68,7 @@ describe('a time of Infinity is no limit', () => {
     }
   })
 
-  it('for the end of a producer', async () => {
+  it('for closing a producer', async () => {
     await using cluster = await FakeCluster.with(TOPIC)
     const producer = cluster.client().producer()
     cluster.script(ProduceApi, () => sleep(A_WHILE_MS, 'pass' as const))
@@ -94,8 +94,8 @@ describe('a time of Infinity is no limit', () => {
   })
 })
 
-describe('the end of a group consumer', () => {
-  it.each([forever, 1_000.5, 'soon'])('succeeds with a time of %s', async (timeoutMs) => {
+describe('closing a group consumer', () => {
+  it.each([forever, 1_000.5, 'soon'])('succeeds with a timeout of %s', async (timeoutMs) => {
     await using cluster = await FakeCluster.with(TOPIC)
     ScriptedGroup.on(cluster)
     const consumer = cluster.client().consumer({ group: 'billing', topics: [TOPIC] })

@@ -60,7 +60,7 @@ it('dispatch gives each rider the nearest driver who is free, and each driver on
   )
 })
 
-it('arrival reports when the driver comes and when the ride ends, and not the same again', async () => {
+it('arrival reports the pickup time and the arrival time, without repeating itself', async () => {
   await using cluster = await clusterOfCity()
   const { connection } = cluster
   const goal = { x: 0, y: 0 }

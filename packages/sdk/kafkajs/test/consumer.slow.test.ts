@@ -132,7 +132,7 @@ describe.concurrent('a consumer', { timeout: 60_000 }, () => {
     expect((await started.promise)()).toBe(false)
   })
 
-  test('retries each message anew, restarts when the retries run out, and stops at a TypeError', async () => {
+  test('counts retries per message, restarts when they run out, and stops at a TypeError', async () => {
     const topic = await newTopic(4)
     const { consumer, events, seen, eachMessage } = await member(topic, {
       retry: { retries: 1, initialRetryTime: 200 },

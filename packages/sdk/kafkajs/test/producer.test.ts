@@ -88,7 +88,7 @@ describe('a producer', () => {
     expect(await producer.send({ topic: 'stamped', messages: [{ value: 'a', timestamp: '-1' }] })).toHaveLength(1)
   })
 
-  it('stays disconnected if that was the last call', async () => {
+  it('stays disconnected if disconnect was the last call', async () => {
     const producer = await connect()
     await Promise.allSettled([producer.disconnect(), producer.connect(), producer.disconnect()])
     await expect(producer.send(one('stamped', 'late'))).rejects.toThrow('The producer is disconnected')

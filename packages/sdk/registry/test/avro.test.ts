@@ -76,7 +76,7 @@ test('with dates: false timestamps keep their microseconds', async () => {
   expect(await decode(registry.avro({ schema }), bytes)).toStrictEqual(new Date(1_700_000_000_123))
 })
 
-test('a union whose branches the value does not tell apart has the name of the branch', async () => {
+test('the value of an ambiguous union is wrapped in its branch name', async () => {
   await using server = await FakeRegistry.start()
   const format = schemaRegistry({ url: server.url }).avro({ schema: ['null', 'long', 'double'] })
   for (const value of [null, { long: 5 }, { double: 5 }])
@@ -113,7 +113,7 @@ test('only the option says whether bytes begin with their length', async () => {
   expect(await decode(earlier, short)).toStrictEqual(Buffer.from('hello'))
 })
 
-test('a decimal has no length either, and one of an earlier release needs the option', async () => {
+test('a decimal has no length prefix either, unless the option for earlier releases is set', async () => {
   await using server = await FakeRegistry.start()
   const registry = schemaRegistry({ url: server.url })
   const schema = { type: 'bytes', logicalType: 'decimal', precision: 4, scale: 2 } as const
@@ -133,7 +133,7 @@ test('a record larger than the buffer of the encoder is written whole', async ()
     expect(await decode(format, await encode(format, 'ü'.repeat(length)))).toHaveLength(length)
 })
 
-test('bytes that end too early or go on are an error', async () => {
+test('truncated or trailing bytes are an error', async () => {
   await using server = await FakeRegistry.start()
   const format = schemaRegistry({ url: server.url }).avro<string>({ schema: '"string"' })
   const bytes = await encode(format, 'text')
@@ -190,7 +190,7 @@ test('the type of the values follows from a literal schema', () => {
   expectTypeOf(json.decode).returns.toExtend<{ id: number; note?: string }>()
 })
 
-test('a default belongs to the first branch that it fits, and one that fits nothing is none', async () => {
+test('a default uses the first branch that it fits, and is ignored if it fits none', async () => {
   await using server = await FakeRegistry.start()
   const registry = schemaRegistry({ url: server.url })
   const loose = [

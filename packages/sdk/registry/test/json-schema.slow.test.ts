@@ -27,7 +27,7 @@ test('a wrong value is an error that names its field', async () => {
   for (const [value, message] of cases) await expect(encode(order, value)).rejects.toThrow(message)
 })
 
-test('a Date fits as the text that it becomes', async () => {
+test('a Date is validated as its JSON string', async () => {
   await using server = await FakeRegistry.start()
   const order = schemaRegistry({ url: server.url }).json<object>({ schema: { ...schema } })
   const at = new Date(0)

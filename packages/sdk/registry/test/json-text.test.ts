@@ -21,7 +21,7 @@ test.each([
   ['protobuf', protobuf],
   ['json', '{"id":7,"note":"ü","total":{"currency":"EUR","units":5}}'],
   ['key', '"customer-7"'],
-])("the bytes of Confluent's client are the same after the way through JSON text: %s", async (name, text) => {
+])("the bytes of Confluent's client survive a round trip through JSON text: %s", async (name, text) => {
   await using server = await FakeRegistry.start(answers)
   const registry = schemaRegistry({ url: server.url })
   const bytes = Buffer.from(records[name] ?? '', 'base64')
@@ -174,7 +174,7 @@ test('times are also read with a given schema', async () => {
   expect(await decode(format, await encode(format, '{"x":1}'))).toBe('{"x":"1970-01-02"}')
 })
 
-test('JSON Schema keeps all digits, and counts multiples in them', async () => {
+test('JSON Schema keeps all digits, and checks multipleOf in decimal', async () => {
   const schema = { type: 'object', properties: { price: { type: 'number', multipleOf: 0.01 } } }
   for (const text of ['{"price":19.99}', '{"price":10.50,"amount":1234.567890123456789012}', '{"price":1e21}'])
     expect(await through({ type: 'JSON', schema }, text)).toBe(text)

@@ -73,7 +73,7 @@ test('JSON Schema has numbers, and bigints only for long integers', async () => 
   expect(await decode(format, Buffer.concat([prefix, json]))).toStrictEqual(values)
 })
 
-test('the fields of a compiled Protobuf file have the names in JSON that it has', async () => {
+test('the fields of a compiled Protobuf file use the JSON names that it records', async () => {
   // The compiled form of `message M { string line_1 = 1; }`, in which the field's JSON name is `line1`.
   const file = '0a0161221a0a014d12150a066c696e655f3118012001280952056c696e6531620670726f746f33'
   const schema = Buffer.from(file, 'hex').toString('base64')
@@ -84,7 +84,7 @@ test.each([
   [0.01, 35 * 0.01],
   [1024, 2n ** 60n],
   [2 ** -30, 1],
-])('JSON Schema has the multiples that a division of doubles finds: of %d, %s', async (multipleOf, value) => {
+])('JSON Schema accepts the multiples of %d that a division of doubles accepts: %s', async (multipleOf, value) => {
   const schema = JSON.stringify({ type: 'number', multipleOf })
   expect(await through((registry) => registry.json({ schema }), value)).toBe(value)
 })
@@ -113,7 +113,7 @@ test('a Map is written with its entries', async () => {
   })
 })
 
-test('proto2 has text that is not UTF-8, and lacks the unknown numbers of an enum', async () => {
+test('proto2 tolerates invalid UTF-8, and drops unknown enum numbers', async () => {
   await using server = await FakeRegistry.start()
   const schema = 'syntax = "proto2"; message M { optional E e = 1; optional string s = 2; } enum E { A = 0; }'
   const format = schemaRegistry({ url: server.url }).protobuf({ schema })
@@ -137,7 +137,7 @@ test('the default of a float is read as it is declared, and written as a float',
   expect(await decode(format, await encode(format, {}))).toMatchObject({ rate: Math.fround(0.1) })
 })
 
-test('a getter of a class is a field under any name, and what every object inherits is none', async () => {
+test('a class getter of any name is a field, but a member of Object.prototype is not', async () => {
   const value: unknown = Object.create(Object.defineProperty({}, 'valueOf', { get: () => 'given' }))
   const fields = ['valueOf', 'toString', '__proto__'].map((name) => ({ name, type: 'string', default: 'default' }))
   const schema = JSON.stringify(['null', { type: 'record', name: 'Order', fields }])
@@ -152,7 +152,7 @@ test.each([
   expect(await through((registry) => registry.protobuf({ schema }), { n: { e: 'A' } })).toMatchObject({ n: { e: 'A' } })
 })
 
-test('Avro writes any Uint8Array, in which the state of streams returns bytes', async () => {
+test('Avro encodes a plain Uint8Array, as stream state returns it', async () => {
   const [bytes, buffer] = [Uint8Array.of(0, 1, 2).subarray(1), Buffer.of(1, 2)]
   const rows: Rows<unknown> = [
     ['plain', 'bytes', bytes, buffer],

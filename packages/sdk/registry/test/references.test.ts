@@ -19,7 +19,7 @@ const CURRENCIES = Object.fromEntries(
   ]),
 )
 
-test('a reference without a context is in that of the schema that has it', async () => {
+test('a reference without a context inherits the context of the referring schema', async () => {
   await using server = await FakeRegistry.start({
     ...CURRENCIES,
     '/schemas/ids/1': { schema: holding('Order', 'Money'), references: [pin('Money', ':.eu:Money')] },
@@ -65,7 +65,7 @@ test.each([1, 2])('a producer writes with the reference that it registers, if it
   expect(await decode(registry.avro(), await encode(writer, { a: 'EUR' }))).toStrictEqual({ a: 'EUR' })
 })
 
-test('references that form a circle are an error', async () => {
+test('circular references are an error', async () => {
   await using server = await FakeRegistry.start({
     '/schemas/ids/1': { schema: '"A"', references: [pin('A'), pin('B')] },
     [path('A')]: { schema: holding('A', 'B'), references: [pin('B')] },
@@ -76,7 +76,7 @@ test('references that form a circle are an error', async () => {
   )
 })
 
-test('an id is kept for each context, and for each subject that names none', async () => {
+test('IDs are cached per context, and per subject if the subject names no context', async () => {
   let reads = 0
   await using server = await FakeRegistry.start({
     get '/schemas/ids/1'() {
@@ -105,7 +105,7 @@ test('a reference need only be in the context of the subject', async () => {
   expect(await encode(format, { a: 'EUR' })).toStrictEqual(Buffer.from('000000000100', 'hex'))
 })
 
-test('an id is one of the context that the subject of its topic names', async () => {
+test("an ID is looked up in the context of its topic's subject", async () => {
   let reads = 0
   await using server = await FakeRegistry.start({
     get '/schemas/ids/1'() {
@@ -123,7 +123,7 @@ test('an id is one of the context that the subject of its topic names', async ()
   expect(await encode(registry.avro({ id: 1 }), 'EUR')).toStrictEqual(bytes)
 })
 
-test('a strategy that needs the name of the record gets that of the given schema, and else names no context', async () => {
+test('a strategy gets the record name of the given schema, and selects no context without one', async () => {
   let reads = 0
   await using server = await FakeRegistry.start({
     get '/schemas/ids/1'() {

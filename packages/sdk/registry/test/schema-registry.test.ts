@@ -27,7 +27,7 @@ test('a schema whose file begins with a byte order mark is the same schema', asy
   expect(marked).toStrictEqual(plain)
 })
 
-test('a failure is not kept: the next record tries again', async () => {
+test('a failure is not cached: the next record tries again', async () => {
   await using server = await FakeRegistry.start()
   const writer = schemaRegistry({ url: server.url, retries: 0 }).avro<object>({ schema })
   server.failures.push(503)
@@ -66,7 +66,7 @@ test('temporary failures are retried, at the next address first', async () => {
   expect(await registry.admin.subjects()).toStrictEqual([])
 })
 
-test('a registry that does not answer is left for the next one', async () => {
+test('the next URL is tried if a registry does not respond', async () => {
   await using silent = await FakeRegistry.start()
   await using other = await FakeRegistry.start()
   silent.failures.push(...Array.from({ length: 100 }, () => 'silence' as const))
@@ -269,7 +269,7 @@ test('nothing is written without an id when a redirect has turned the registrati
   expect([...(await encode(format, { id: 1 }))]).toStrictEqual([0, 0, 0, 0, 1, 2])
 })
 
-test.each([200, 'no route'] as const)('the answer %s of a gateway says nothing about a record', async (failure) => {
+test.each([200, 'no route'] as const)('the gateway response %s is not blamed on the record', async (failure) => {
   await using server = await FakeRegistry.start()
   const format = schemaRegistry({ url: server.url, retries: 0 }).avro<object>({ schema })
   const bytes = await encode(format, { id: 1 })

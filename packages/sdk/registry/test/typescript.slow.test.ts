@@ -181,7 +181,7 @@ test('the compiler finds mistakes', async () => {
   expect(compile(types, 'export const a: Subjects["a"] = 7')).toMatch(/Type 'number' is not assignable/)
 })
 
-test('several types of one name get the words before it', async () => {
+test('types with the same name get a distinguishing prefix', async () => {
   const record = (namespace: string, type: string) =>
     schema('AVRO', { type: 'record', name: 'Order', namespace, fields: [{ name: 'a', type }] })
   const types = await typeScriptOf([

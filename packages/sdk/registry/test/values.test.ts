@@ -72,7 +72,7 @@ test.each([
   expect(Instant.parse(text)?.nanos).toBe(nanos)
 })
 
-test('people see what JSON lacks as text or as an object', () => {
+test('values that JSON lacks are displayed as strings or objects', () => {
   const value = [new Decimal('9.50', { isQuoted: true }), new Instant(0n, '1970-01-01'), Buffer.of(255), -0, -Infinity]
   expect(valueText(value)).toBe('["9.50","1970-01-01",{"base64":"/w=="},-0,"-Infinity"]')
   expect(valueText(value, { decimals: 'number' })).toMatch(/^\[9\.50,/)

@@ -84,7 +84,7 @@ test('a consumer that names the package of its message refuses that of another p
   expect(await decode(registry.protobuf({ schema, message: 'Order' }), bytes)).toEqual({ id: 9 })
 })
 
-test('Avro selects from a larger object, but writes no default in place of its content', async () => {
+test('Avro ignores extra properties, but never replaces supplied data with a default', async () => {
   const fields = ['id', 'user_name', 'line2'].map((name) => ({
     name,
     aliases: [`old_${name}`],

@@ -17,7 +17,7 @@ function clientOf({ config }: S3Server): NonNullable<Parameters<typeof s3>[0]['c
 describe('snapshots in S3', () => {
   storageContract(async () => s3({ bucket: 'test', prefix: 'streams/', client: clientOf(await startServer()) }))
 
-  it('keeps to its prefix, and rejects when the service fails', async () => {
+  it('stays within its key prefix, and rejects when the service fails', async () => {
     const server = await startServer()
     server.put('other/task/files/x', 'x')
     const storage = s3({ bucket: 'test', prefix: 'streams/', client: clientOf(server) })

@@ -44,7 +44,7 @@ it.each([
   expect(warnings).toEqual([message])
 })
 
-it('warns of options of a worker, and reports what to use instead', async () => {
+it('warns about unknown worker options, and suggests what to use instead', async () => {
   const options = { brokers: ['127.0.0.1:1'], stateDir: '', signal: AbortSignal.abort() }
   await expect(app.run(options)).rejects.toThrow('stateDir must be')
   expect(warnings).toEqual(['app.run: signal has no effect: call close() of the worker.'])
@@ -73,7 +73,7 @@ it.each([
   expect(() => checkSettings(loose(options))).toThrow(`app.check: ${problem}`)
 })
 
-it('takes an object of a class, with fields of its own, as a process', () => {
+it('accepts a class instance with extra fields as the options of process', () => {
   class Numbered {
     private readonly numbers = new Map<string, number>()
     onRecord(value: { readonly id: string }): number[] {
@@ -86,6 +86,6 @@ it('takes an object of a class, with fields of its own, as a process', () => {
   expect(warnings).toEqual([])
 })
 
-it('rejects options in the place of the format of an output', () => {
+it("rejects options that are passed instead of an output's format", () => {
   expect(() => orders.to('out', loose({ value: json() }))).toThrow('the values of out is not a format')
 })

@@ -43,7 +43,7 @@ it('describes each ACL in words, and groups those that differ only in what they 
   ])
 })
 
-it('shows what a user may do, with what everybody may', () => {
+it("shows a user's ACLs together with those for all users", () => {
   const text = read({ user: 'ann' })
   expect(text).toContain('2 ACLs apply to ann.')
   expect(text).toMatch(/everybody read topics with prefix news .* ann read and describe topic orders/)
@@ -52,7 +52,7 @@ it('shows what a user may do, with what everybody may', () => {
   expect(read({ user: 'bob', on: 'orders' })).toContain('No ACL applies to bob on orders.')
 })
 
-it('shows the effect of a new ACL and the command that adds it, as soon as it is whole', () => {
+it('previews a new ACL and its command as soon as the form is complete', () => {
   expect(read({ change: 'add', user: 'ann', 'op-write': '1' })).not.toContain('millrace acl add')
   const text = read({ change: 'add', user: 'ann', 'op-read': '1', name: 'pay ments', prefixed: '1', type: 'group' })
   expect(text).toContain('ann may read groups with prefix pay ments.')
@@ -60,7 +60,7 @@ it('shows the effect of a new ACL and the command that adds it, as soon as it is
   expect(text).toContain('This is the first ACL for')
 })
 
-it('shows what somebody loses before an ACL is removed, and warns of the own one', () => {
+it("previews the removal of an ACL, and warns if it is the user's own", () => {
   const [, acl] = groupAcls(ACLS)
   const text = read({ change: 'remove', rule: JSON.stringify(acl) })
   expect(text).toContain('Afterwards ann is denied access, unless another ACL allows it.')
@@ -68,7 +68,7 @@ it('shows what somebody loses before an ACL is removed, and warns of the own one
   expect(read({ change: 'remove', rule: '{"operations":[1]}' })).toContain('This ACL no longer exists.')
 })
 
-it('makes commands for the cluster, for hosts and for what is denied', () => {
+it('builds commands for cluster ACLs, host ACLs and deny ACLs', () => {
   const rule = {
     ...acl({ resourceType: 'cluster', resourceName: 'kafka-cluster', host: '10.0.0.1' }),
     permission: 'deny',
@@ -78,7 +78,7 @@ it('makes commands for the cluster, for hosts and for what is denied', () => {
   ])
 })
 
-it('lists users with their quotas, and what ends soon', () => {
+it('lists users with their quotas, and upcoming expirations', () => {
   expect(read()).toContain('1 SCRAM user, 4 ACLs.')
   expect(read()).toMatch(/ann SCRAM-SHA-256 consume rate 2 MB\/s/)
   const findings = [
@@ -93,7 +93,7 @@ it('lists users with their quotas, and what ends soon', () => {
   )
 })
 
-it('keeps the type of users whose names look as if they had one', () => {
+it('keeps the User: prefix for names that contain a colon', () => {
   const acls = [acl({ principal: 'User:spiffe://shop/web' })]
   const { main } = buildView({ ...STATE, rules: acls }, requestFor(snapshot()))
   expect(main.text).toContain('href="/access?user=User%3Aspiffe%3A%2F%2Fshop%2Fweb"')

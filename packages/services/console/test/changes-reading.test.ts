@@ -9,7 +9,7 @@ import { snapshot } from './snapshot.ts'
 
 const NEVER = new AbortController().signal
 
-test('the console reads what the nodes write about changes, the newest first and in parts', async () => {
+test('the console reads the audit log in pages, newest first', async () => {
   await using cluster = await createTestCluster({ secured: false, properties: { 'changes.topic.enable': 'true' } })
   const { admin } = cluster.client
   const read = async (max: number, beforeMs: number | null = null) => {
@@ -36,7 +36,7 @@ test('the console reads what the nodes write about changes, the newest first and
   expect((await read(10, Date.now() - 3_600_000)).texts).toEqual([])
 })
 
-test('the page leads past many changes of one time, and does not take a lost leader for no changes', async () => {
+test('paging gets past many changes with one timestamp, and a missing leader is not shown as no changes', async () => {
   await using cluster = await createTestCluster({ secured: false, properties: { 'changes.topic.enable': 'true' } })
   const { client } = cluster
   const quotas = { producer_byte_rate: 1_000 }

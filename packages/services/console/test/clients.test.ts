@@ -21,7 +21,7 @@ millrace_traffic_client_throttled_seconds_total{user="shop-web",client_id="web-t
 `
 }
 
-it('compares what nodes count with what they had counted, also after one has started again', async () => {
+it('computes traffic from counter differences, even after a node restarts', async () => {
   let nowMs = 0
   const answers = new Map([
     [1, metrics({ written: 1_000, requests: 10, seconds: 1 })],
@@ -62,7 +62,7 @@ it('names a node that does not answer, and shows the others', async () => {
   expect(traffic).toMatchObject({ clients: [{ written: 9 }], silent: [{ node: 2, why: 'refused' }] })
 })
 
-it('does not take all that a node has ever counted for new because it did not answer at first', async () => {
+it("does not report a node's lifetime counters as recent traffic if it missed the first reading", async () => {
   let [nowMs, isReached, written] = [0, false, 5e9]
   const get = (): Promise<string> =>
     isReached ? Promise.resolve(metrics({ written, requests: 9 })) : Promise.reject(new Error('refused'))
@@ -87,7 +87,7 @@ it('does not let a page wait for nodes that answer slowly, and shows their count
   expect(await meter.read([1])).toMatchObject({ clients: [{ written: 9 }] })
 })
 
-it('begins to count before anybody looks', async () => {
+it('starts sampling before the first page view', async () => {
   const closing = new AbortController()
   const get = (): Promise<string> => Promise.resolve(metrics({ written: 9, requests: 1 }))
   const cluster = { ...requestFor(snapshot()).cluster, nodes: { get } }
@@ -146,7 +146,7 @@ function read(query: Readonly<Record<string, string>> = {}, traffic: Traffic | n
   return textOf(buildView({ traffic, quotas: QUOTAS }, requestFor(snapshot(), { query })))
 }
 
-it('says who is slowed, and shows the busiest clients first', () => {
+it('shows which clients are throttled, and lists the busiest first', () => {
   const text = read()
   expect(text).toContain('notebook-7 was throttled for 3 min 34 s.')
   expect(text).toMatch(/web-tracker shop-web 2\.8 MB\/s 0 B\/s 100\/s 1\.0 ms 0 s notebook-7 ann 0 B\/s 2 MB\/s/)

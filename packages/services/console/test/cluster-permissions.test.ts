@@ -84,7 +84,7 @@ const RULE = {
 }
 const rules = (): Promise<readonly unknown[]> => cluster.client.admin.acls.list({ resourceName: 'secrets' })
 
-it('adds and removes ACLs for who may change them', async () => {
+it('adds and removes ACLs for an authorized user', async () => {
   expect(await request('ada', '/access/add', { rule: JSON.stringify(RULE) })).toEqual({
     status: 200,
     body: { message: 'The ACL was added: bob may read and write topic secrets.' },
@@ -105,7 +105,7 @@ it('does not let people give themselves permissions or more traffic', async () =
 })
 
 it.each(['/brokers', '/brokers/1', '/clients'])(
-  'refuses %s to who may not see the cluster, and says who can help',
+  'denies %s to users who may not describe the cluster, and explains how to get access',
   async (path) => {
     expect(await request('bob', path)).toMatchObject({
       status: 403,
@@ -118,7 +118,7 @@ it.each(['/brokers', '/brokers/1', '/clients'])(
 )
 
 it.each(['/', '/brokers', '/brokers/1', '/clients', '/changes', '/access'])(
-  'shows %s to who may describe the cluster, and nothing more',
+  'shows %s to users who may only describe the cluster',
   async (path) => {
     expect(await request('eve', path)).toMatchObject({ status: 200 })
   },
@@ -144,7 +144,7 @@ it('shows an overview of what people may see, and why the ACLs are missing', asy
   })
 })
 
-it('sets a quota, and refuses a form that has seen another one', async () => {
+it('sets a quota, and rejects a form that is based on an outdated quota', async () => {
   const quota = { entity: '{"user":"bob"}', seen: '{}', difference: '{"producer_byte_rate":1000000}' }
   expect(await request('ada', '/clients/quota', quota)).toMatchObject({
     body: { message: 'user bob: produce rate 1 MB/s.' },

@@ -52,7 +52,7 @@ it('compresses the style sheet and the script', async () => {
   expect(answers.map(({ encoding }) => encoding)).toEqual(['br', 'br'])
 })
 
-it('leaves short answers as they are, and all for programs that read nothing else', async () => {
+it('does not compress short responses, or responses to clients that do not accept compression', async () => {
   const short = await answer('/topics?q=none', { accept: 'application/json', 'accept-encoding': 'br' })
   expect(JSON.parse(short.body.toString())).toMatchObject({ found: 0 })
   expect((await answer('/topics')).body.toString()).toContain('orders-49')

@@ -92,7 +92,7 @@ describe('a page of the console', () => {
     }
   })
 
-  it('is refused to pages of strangers', async () => {
+  it('rejects requests from other sites', async () => {
     const { url } = await consoleWith(OPEN)
     const answer = await fetch(`${url}/topics`, { ...form({}), headers: { origin: 'https://example.com' } })
     expect([answer.status, await answer.text()]).toEqual([
@@ -120,7 +120,7 @@ describe('a console with a login', () => {
     expect(long.headers.get('location')).toBe('/login')
   })
 
-  it('sends nobody to another server', async () => {
+  it('never redirects to another server', async () => {
     const { url } = await consoleWith(LOGIN)
     for (const to of ['https://example.com/', '//example.com', String.raw`/\example.com`, 'javascript:alert(1)'])
       expect((await loggedIn(url, to)).to).toBe('/')
@@ -143,7 +143,7 @@ describe('a console with a login', () => {
     expect(await answer.text()).toContain('<h1>No broker answers.</h1>')
   })
 
-  it('says why somebody is not let in', async () => {
+  it('explains why a login was refused', async () => {
     const { url } = await consoleWith(LOGIN)
     const answer = await fetch(`${url}/login`, form({ user: 'ann', password: 'wrong' }))
     expect([answer.status, answer.headers.get('set-cookie')]).toEqual([401, null])
@@ -164,7 +164,7 @@ describe('a console with a login', () => {
     expect(new Set(names).size).toBe(2)
   })
 
-  it('says after the end of a login that nothing was changed, and leads back to the page', async () => {
+  it('reports that nothing was changed if the session has expired, and returns to the page', async () => {
     const { url } = await consoleWith(LOGIN)
     const page = '/topics/orders/partitions?change=topic'
     const answer = await fetch(`${url}/topics/orders/delete`, form({ id: '1' }, { referer: `${url}${page}` }))
@@ -198,7 +198,7 @@ it('a request waits for the first snapshot', async () => {
   expect((await fetch(`${started.url}/topics`)).status).toBe(200)
 })
 
-it('asks again for a page that is missing, but not for the address of a refused form', async () => {
+it('keeps refreshing a missing page, but not the response to a rejected form', async () => {
   const { url } = await consoleWith(OPEN)
   expect(await (await fetch(`${url}/pipeline/archive`)).text()).toContain('data-refresh="10000"')
   expect(await (await fetch(`${url}/access/add`, form({}))).text()).toContain('data-refresh=""')

@@ -21,13 +21,16 @@ async function start(...logins: readonly boolean[]): Promise<(cookie: string) =>
   return (value) => fetch(url, { redirect: 'manual', headers: { cookie: `millrace-console-${url.port}=${value}` } })
 }
 
-test.each([true, false])('while security is rolled out, only equal consoles share pages (login: %s)', async (login) => {
-  const get = await start(login, login, !login)
-  expect(await (await get('.1')).text()).toBe('node 1')
-  const refused = await get('.2')
-  expect([refused.status, await refused.text()]).toEqual([303, ''])
-  expect(refused.headers.get('set-cookie')).toContain('Max-Age=0')
-})
+test.each([true, false])(
+  'while security is rolled out, requests are forwarded only between consoles with the same login mode (login: %s)',
+  async (login) => {
+    const get = await start(login, login, !login)
+    expect(await (await get('.1')).text()).toBe('node 1')
+    const refused = await get('.2')
+    expect([refused.status, await refused.text()]).toEqual([303, ''])
+    expect(refused.headers.get('set-cookie')).toContain('Max-Age=0')
+  },
+)
 
 test('a console without a login keeps the session of another cluster on the same host', async () => {
   const get = await start(false)

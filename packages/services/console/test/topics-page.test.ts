@@ -30,7 +30,7 @@ describe('the list of topics', () => {
     ['orders*orders', []],
   ])('finds %s', async (q, found) => expect((await show(shop(20), { q })).names).toEqual(found))
 
-  it('finds with stars what a regular expression finds', async () => {
+  it('matches globs like the equivalent regular expression', async () => {
     const names = ['', 'a', 'ab', 'aba', 'abab', 'bab', 'aabb'].map((name) => `x${name}`)
     const topics = snapshot({ topics: names.map((name) => topic(name)) })
     for (const q of ['*', 'x*', '*a*', 'x*b', 'xa*a', '*ab*ab', 'x*a*b*b', 'xab*b', '**', '*x']) {

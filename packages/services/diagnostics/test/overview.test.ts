@@ -49,11 +49,11 @@ function overview(findings: readonly Finding[]) {
 }
 
 describe('the overview', () => {
-  it('says that all is well, and counts', () => {
+  it('reports a healthy cluster with its totals', () => {
     expect(overview([])).toMatchObject({ sentence: 'Healthy: 3 brokers, 9,012 topics, 1 group.', finding: null })
   })
 
-  it('says what comes, why and what to do, before what is less bad', () => {
+  it('leads with a predicted problem, its cause and its fix, ahead of lesser findings', () => {
     const growing = { topic: 'page-views', bytesPerHour: 5 * GB }
     const task = { connector: 'search-index', task: 1, error: 'mapper_parsing_exception' }
     const found = overview([expiryFinding(expiry, NOW), taskFailed(task), ...diagnoseBroker(broker(), growing, NOW)])

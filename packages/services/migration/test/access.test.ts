@@ -54,7 +54,7 @@ async function corrected(polls: string, steps: readonly ((site: Site) => void)[]
 const IN_TURN = ['', 'a', 'b', 'ab', 'ba', 'aba', 'bab', 'abab', 'baba']
 
 test.for([...IN_TURN, 'bb'])(
-  'an ACL that is granted, and revoked after the looks "%s", stays revoked',
+  'an ACL that is granted, and revoked after the polls "%s", stays revoked',
   async (polls) => {
     const steps = [[], ['rule'], []].map((acls) => (site: Site) => void (site.acls = acls))
     expect((await corrected(polls, steps)).map(({ acls }) => acls)).toEqual([[], []])
@@ -68,7 +68,7 @@ test.for([
   [null, 1, null, [...IN_TURN, 'bb']],
   [5, 1, 5, IN_TURN],
 ] as const)(
-  'a quota of %s that is set to %s and then to %s stays so at both sites',
+  'a quota of %s that is set to %s and then to %s keeps the last value at both sites',
   async ([old, first, last, all]) => {
     const steps = [old, first, last].map((rate) => (site: Site) => site.set('alice', rate))
     for (const polls of all) {

@@ -17,7 +17,7 @@ async function moveGroup({ target }: Sites, offset: number): Promise<void> {
   await target.admin.groups.alterOffsets('billing', [{ ...ORDERS, offset }])
 }
 
-test('a group never goes back to an offset that the source does not have, nor behind its offset there', async () => {
+test("failback never commits an offset beyond the end of the source, or below the group's offset there", async () => {
   await using sites = await Sites.create()
   const { source, target } = sites
   await sites.link('promoted')
@@ -42,7 +42,7 @@ test('a group never goes back to an offset that the source does not have, nor be
   expect(await source.admin.groups.offsets('billing')).toMatchObject([{ offset: 4 }])
 })
 
-test('records of a transaction that is aborted do not go back as usual ones', async () => {
+test('failback does not write the records of an aborted transaction as ordinary records', async () => {
   await using sites = await Sites.create()
   await sites.link('promoted')
   const aborted = sites.target.producer({ transactionalId: 'new' }).transaction(async (transaction) => {
@@ -55,7 +55,7 @@ test('records of a transaction that is aborted do not go back as usual ones', as
   expect(await endOf(sites.source)).toBe(0)
 })
 
-test('records go back with their headers and times until the producers do', async () => {
+test('failback copies records with their headers and timestamps until the producers switch back', async () => {
   await using sites = await Sites.create()
   await sites.write('both', 'a=1')
   await sites.link('promoted')
@@ -74,7 +74,7 @@ test.for([
   ['as many', ['b=forgotten', 'c=forgotten'], 2],
   ['the same values at other times in', [record('b=2', { timestamp: 5 })], 1],
 ] as const)(
-  'neither records nor offsets go back to a source that has got %s records meanwhile',
+  'failback copies neither records nor offsets to a source that has since received %s records',
   async ([, got, at]) => {
     await using sites = await Sites.create()
     await sites.write('both', 'a=1')
@@ -105,7 +105,7 @@ test('a transaction of a forgotten producer at the source is noticed', async () 
   expect(await back(sites)).toMatchObject({ records: 0, problems: [expect.stringContaining('diverged')] })
 })
 
-test('nothing goes back to another topic with the name of the source', async () => {
+test('failback writes nothing to a recreated source topic', async () => {
   await using sites = await Sites.create()
   await sites.link('promoted')
   await sites.write('target', 'a=1')
@@ -146,7 +146,7 @@ test('records go back in batches that the topic accepts', async () => {
   expect(await back(sites)).toMatchObject({ records: 10, problems: [] })
 })
 
-test('a group that still reads here is not said to go on at the source', async () => {
+test('failback does not report a group as moved while it still reads from the target', async () => {
   await using sites = await Sites.create()
   await sites.write('both', 'a=1', 'b=2')
   await sites.link('copied')
@@ -174,7 +174,7 @@ test('offsets of a consumer without membership go back, and copied ones are left
   ])
 })
 
-test('records here are not taken for returned when the source has others and has deleted their offsets', async () => {
+test('failback does not count records as returned if the source deleted different records at their offsets', async () => {
   await using sites = await Sites.create()
   await sites.write('both', 'a=1')
   await sites.link('promoted')
@@ -184,7 +184,7 @@ test('records here are not taken for returned when the source has others and has
   expect((await back(sites)).problems).toEqual([expect.stringContaining('has removed offset 1')])
 })
 
-test('a group that has read on during the command is not said to go on at the source', async () => {
+test('failback does not report a group as moved if it kept reading during the command', async () => {
   await using sites = await Sites.create()
   await sites.write('both', 'a=1')
   await sites.link('copied')
@@ -212,7 +212,7 @@ test('a producer that writes here now and then is noticed', async () => {
   expect(problems).toEqual(['orders-0: a producer still writes here: stop it, and run this again'])
 })
 
-test('a group that has run here takes a copied offset back which has expired at the source', async () => {
+test('failback restores an offset that expired at the source if its group has run on the target', async () => {
   await using sites = await Sites.create()
   const { source, target } = sites
   await sites.write('both', 'a=1', 'b=2')
@@ -223,7 +223,7 @@ test('a group that has run here takes a copied offset back which has expired at 
   expect(await source.admin.groups.offsets('billing')).toMatchObject([{ offset: 1 }])
 })
 
-test('two copies of one topic do not go back together', async () => {
+test('two mirrors of one topic cannot fail back together', async () => {
   await using sites = await Sites.create()
   await sites.link('promoted')
   const { topicId } = await sites.source.admin.describeTopic('orders')
@@ -269,7 +269,7 @@ test('groups go back to a source that has got records and deleted old ones, if n
 test.for([
   ['goes on after its own', true, []],
   ['does not go on after another', false, [expect.stringContaining('both sides have received records')]],
-] as const)('the way back %s record at an offset that was deleted here', async ([, isReturned, problems]) => {
+] as const)('failback %s record at an offset that was deleted on the target', async ([, isReturned, problems]) => {
   await using sites = await Sites.create()
   await sites.link('copied')
   await promoteWithoutSource(sites.target, [])
@@ -280,7 +280,7 @@ test.for([
   expect(await back(sites)).toMatchObject({ records: isReturned ? 1 : 0, problems })
 })
 
-test('the way back names new records that retention has removed here', async () => {
+test('failback reports new records that retention has removed from the target', async () => {
   await using sites = await Sites.create()
   await sites.link('promoted')
   await sites.write('target', 'a=1', 'b=2')

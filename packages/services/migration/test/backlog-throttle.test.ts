@@ -29,7 +29,7 @@ function busy(backlog: number) {
   return { ...run, local, source }
 }
 
-test('a copy takes a sixth of the time of a node with clients, and all of it when they have left', async () => {
+test("mirroring uses a sixth of a node's time while it has clients, and all of it otherwise", async () => {
   const { local, time, speed } = busy(1_000)
   speed.hasClients = true
   await time.pass(2_000)
@@ -50,7 +50,7 @@ test('a throttled copy catches up with a source that gets more than its share', 
   expect(local.endOffset).toBeGreaterThanOrEqual(source.latest - 1)
 })
 
-test('a copy catches up although the rests of other partitions leave it a turn only every six seconds', async () => {
+test('a mirror catches up even if the pauses of other partitions give it a turn only every six seconds', async () => {
   const { local, source, time, speed, backlogThrottle } = busy(4)
   speed.hasClients = true
   // Simulates five partitions with slow followers ahead of this partition, each taking 1.2 seconds per round.

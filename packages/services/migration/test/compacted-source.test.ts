@@ -68,7 +68,7 @@ function describeBatches({ batches }: Copied): readonly string[] {
   })
 }
 
-describe('another replica of the source leads', () => {
+describe('after a leader change at the source', () => {
   const three = (text?: string): Uint8Array => batch(0, { records: 3, ...(text === undefined ? {} : { text }) })
 
   test.each([
@@ -76,7 +76,7 @@ describe('another replica of the source leads', () => {
     ['fewer records of the last batch', [three()], [keeping(three(), 1), batch(3)]],
     ['records where the copy has a gap', [batch(0), gap(1, 2)], [batch(0), batch(1, { records: 2 }), batch(3)]],
     ['records where the copy has nothing but a gap', [gap(0, 2)], [three(), batch(3)]],
-  ])('a copy goes on if it has %s', async (_, own, theirs) => {
+  ])('a mirror continues if the new leader has %s', async (_, own, theirs) => {
     for (const max of [1, 10]) {
       const { copy, time } = from(compacted(...own), theirs, max)
       await time.pass(2_000)
@@ -90,13 +90,13 @@ describe('another replica of the source leads', () => {
     ['other records before the gap', [batch(0), gap(1, 2)], [batch(0, { text: 'other' }), batch(1), batch(3)]],
     ['an end within the gap', [batch(0), gap(1, 2)], [batch(0), batch(1)]],
     ['a batch across the end of the gap', [batch(0), gap(1, 2)], [batch(0), batch(1, { records: 3 })]],
-  ])('a copy stops if it has %s', async (_, own, theirs) => {
+  ])('a mirror stops if the new leader has %s', async (_, own, theirs) => {
     const { copy, time } = from(compacted(...own), theirs)
     await time.pass(2_000)
     expect(copy.status).toMatchObject({ state: 'stopped', endOffset: 3 })
   })
 
-  test('a copy stops if it has records of a later epoch where the copy has a gap', async () => {
+  test('a mirror stops if the new leader has records of a later epoch where the mirror has a gap', async () => {
     const { copy, time, replica } = from(compacted(), [batch(0), gap(1, 2)])
     await time.pass(1_000)
     replica.batches = [batch(0), batch(1, { records: 2, epoch: 1 }), batch(3, { epoch: 1 })]
@@ -105,7 +105,7 @@ describe('another replica of the source leads', () => {
   })
 })
 
-describe('compaction has removed the last offsets of the copy at the source, and a new leader here', () => {
+describe('a new mirror leader whose last offsets were compacted away at the source', () => {
   const own = (): Copied => compacted(batch(0), batch(1), gap(2, 4_999), batch(5_000), batch(5_001))
 
   test.each([
@@ -115,7 +115,7 @@ describe('compaction has removed the last offsets of the copy at the source, and
     ['in step', 'the same record', [batch(0), batch(1), batch(5_002)]],
     ['in step', 'a record where the copy has a gap', [batch(0), batch(7), batch(5_002)]],
     ['in step', 'nothing', [batch(5_002)]],
-  ])('is %s if the last that is left is %s', async (state, _, theirs) => {
+  ])('is %s if what remains of the mirrored range ends with %s', async (state, _, theirs) => {
     for (const max of [1, 10]) {
       const { copy, time } = from(own(), theirs, max)
       await time.pass(10_000)
@@ -151,14 +151,14 @@ describe('a transaction that is open in the copy', () => {
     expect(describeBatches(local).slice(4)).toEqual(['4 gap', '6 commit of 7'])
   })
 
-  test('gets the only offset of a gap if its producer writes next', async () => {
+  test('is aborted in a one-offset gap if its producer writes next', async () => {
     const local = compacted(copied(0, 7), copied(1, 8))
     await from(local, [inTransaction(3, 8), marker(5, 8, 'commit')]).time.pass(2_000)
     expect(describeBatches(local).slice(2)).toEqual(['2 abort of 8', '3 records of 8', '4 abort of 7', '5 commit of 8'])
   })
 
   test.each(['abort', 'commit'] as const)(
-    'gets the only offset of a gap, and not another one that is followed by a marker: %s',
+    'is aborted in a one-offset gap in preference to a transaction that still has its %s marker',
     async (type) => {
       for (const max of [1, 10]) {
         const local = compacted(copied(0, 7), copied(1, 8))
@@ -291,7 +291,7 @@ describe('compaction removes the copied records of two open transactions, and on
   test.each([
     ['in step', 'younger', 2_000],
     ['stopped', 'older', 62_000],
-  ])('a new leader is %s if they are %s than delete.retention.ms', async (state, _, wallMs) => {
+  ])('a new leader is %s if the records are %s than delete.retention.ms', async (state, _, wallMs) => {
     const local = compacted(
       inTransaction(0, 7 + MIRRORED_PRODUCER_ID_BASE),
       inTransaction(1, 8 + MIRRORED_PRODUCER_ID_BASE),

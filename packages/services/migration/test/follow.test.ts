@@ -12,7 +12,7 @@ import { startMove } from '../src/index.ts'
 import { toValueMap } from '../src/move/moved-topics.ts'
 import { Time } from './copying.ts'
 
-test('copies keep what the brokers of the source keep, and one that fails does not hold up the others', async () => {
+test('mirrors inherit the retention of the source brokers, and a failing mirror does not block the others', async () => {
   await using source = await createTestCluster({ properties: { 'log.retention.hours': '-1' } })
   await using target = await createTestCluster()
   await source.client.admin.createTopics([
@@ -93,7 +93,7 @@ test.for([
   })
 })
 
-test('what cannot come along is named, unless nobody has chosen it', () => {
+test('settings that cannot be mirrored are reported, unless they are defaults', () => {
   const chosen = { 'segment.bytes': '1000', 'compression.type': 'brotli', 'flush.messages': '1', 'vendor.x': 'on' }
   expect(translate([...effective(chosen, 'static'), ...effective({ 'message.format.version': '3.0-IV1' })])).toEqual({
     settings: new Map([['segment.bytes', '1048576']]),
@@ -119,7 +119,7 @@ test('throttles of moving replicas belong to the brokers of each cluster', () =>
   expect(settingChanges([entry('leader', '0:7')], [entry('leader', null), entry('follower', '0:2')])).toEqual({})
 })
 
-test('a copy does not follow another topic that has got the name of its source', async () => {
+test('a mirror does not follow a recreated source topic', async () => {
   await using source = await createTestCluster()
   const { admin } = source.client
   await admin.createTopics([{ name: 'a' }, { name: 'b' }])

@@ -68,15 +68,18 @@ test('what a client has committed here stays, while copied offsets follow the so
 test.for([
   ['first', null],
   ['second', 0],
-] as const)('a slow look at the source does not undo a later one, at the %s copy', async ([, earlier]) => {
-  await using sites = await withRecords()
-  const { source } = sites
-  if (earlier !== null) await commit(source, earlier).then(() => copy(sites))
-  await commit(source, 1)
-  const target = before(sites.target, 'partitionOffsets', () => commit(source, 2).then(() => copy(sites)))
-  await copy({ source, target })
-  expect(await offsets(sites.target)).toEqual({ 'orders-0': 2 })
-})
+] as const)(
+  'a slow poll of the source does not undo a later poll, at the %s copy of the offsets',
+  async ([, earlier]) => {
+    await using sites = await withRecords()
+    const { source } = sites
+    if (earlier !== null) await commit(source, earlier).then(() => copy(sites))
+    await commit(source, 1)
+    const target = before(sites.target, 'partitionOffsets', () => commit(source, 2).then(() => copy(sites)))
+    await copy({ source, target })
+    expect(await offsets(sites.target)).toEqual({ 'orders-0': 2 })
+  },
+)
 
 test('a group that runs here on other topics gets its offsets for the copies', async () => {
   await using sites = await withRecords()
@@ -94,7 +97,7 @@ test('a group that runs here on other topics gets its offsets for the copies', a
   }
 })
 
-test('a group that has moved gets its offsets again when the copy is begun anew', async () => {
+test('a group that has moved gets its offsets again when the mirror is recreated', async () => {
   await using sites = await withRecords()
   const { source, target } = sites
   for await (const _ of target.consumer({ group: 'billing', topics: ['orders'], from: 'earliest' })) break
@@ -107,7 +110,7 @@ test('a group that has moved gets its offsets again when the copy is begun anew'
   expect(await offsets(target)).toEqual({ 'orders-0': 1 })
 })
 
-test('members here keep a whole topic, while they read it and after they have committed in it', async () => {
+test('no offsets are copied for a topic that the group reads or has committed on the target', async () => {
   await using sites = await withRecords()
   const { source, target } = sites
   for (const { admin } of [source, target]) await admin.createPartitions('orders', 2)
@@ -145,7 +148,7 @@ test('each copy of a topic gets the offsets of its groups, but none above its en
   expect(await offsets(sites.target)).toEqual({ 'orders-0': 2, 'eu.orders-0': 0 })
 })
 
-test('programs of Kafka Streams go on where they were, also if their group has a protocol of its own', async () => {
+test('Kafka Streams applications resume at their offsets, even if they use the streams group protocol', async () => {
   await using sites = await withRecords()
   await commit(sites.source, 2)
   await copy({ source: listing(sites.source, { type: 'streams' }), target: sites.target })

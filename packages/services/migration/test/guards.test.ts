@@ -51,7 +51,7 @@ test('producer ids cannot begin among those of copied transactions', async () =>
   await expect(cluster.client.admin.configs.alter([{ type: 'broker', changes }])).rejects.toThrow('producer.id.first')
 })
 
-test('only who may alter the cluster begins and ends copies, but everybody may repeat settings as they are', async () => {
+test('starting or ending a mirror needs Alter on the cluster, but resending unchanged settings does not', async () => {
   await using cluster = await createTestCluster({
     users: { team: 'secret' },
     properties: { 'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer' },

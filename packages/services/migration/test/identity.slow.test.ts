@@ -17,7 +17,7 @@ import { besides, ORDERS, Sites, smallCluster } from './sites.ts'
 
 const ALL = { topics: [], quietMs: 0 }
 
-test('every command refuses another cluster than the source, also before the first copy and without topic ids', async () => {
+test('every command refuses a cluster other than the source, even before the first mirror and without topic IDs', async () => {
   await using right = await smallCluster({ topics: { orders: {} } })
   await using other = await smallCluster({ topics: { orders: {} } })
   await using cluster = await besides(right)
@@ -64,7 +64,7 @@ test('copies are created and promoted while the controller still has a version w
   ])
 })
 
-test('offsets for another topic that has got the name of a source say nothing about a group', async () => {
+test("a group's offsets for a recreated source topic are ignored", async () => {
   await using sites = await Sites.create()
   const { source, target } = sites
   await sites.write('both', 'a=1')

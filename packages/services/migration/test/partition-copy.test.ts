@@ -19,7 +19,7 @@ describe('holes', () => {
     expect(counts(local)).toEqual([1, 1, 1])
   })
 
-  test('nor are they in a compacted topic, if the source knows of a record there', async () => {
+  test('late records of a compacted topic are not skipped if the source reports a record in their range', async () => {
     const local = new Copied({ isCompacted: true })
     const slow = (offset: number, calls: number) => (calls < 10 || offset > 2 ? {} : { bytes: batch(offset) })
     await copying(local, ({ offset }, calls) => slow(offset, calls), { newest: 2 }).time.pass(5_000)

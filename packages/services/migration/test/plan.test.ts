@@ -50,7 +50,7 @@ test.each([
   expect(notes.map(({ message }) => message)).toContain(expected)
 })
 
-test('a plan names the settings of brokers that let programs in, or that they notice otherwise', async () => {
+test('a plan reports broker settings that grant access or otherwise affect applications', async () => {
   const open = { [EVERYONE]: 'true', 'super.users': 'User:ANONYMOUS;User:ops', 'auto.create.topics.enable': 'false' }
   await using source = await createTestCluster({ properties: { ...AUTHORIZER, ...open }, topics: { orders: {} } })
   await using target = await createTestCluster({ properties: { ...AUTHORIZER, 'super.users': 'User:ANONYMOUS' } })
@@ -100,7 +100,7 @@ test.for<readonly [string, Partial<Parameters<typeof differences>[0]>]>([
   ['share groups is not copied', group('share')],
   ['group.protocol=classic', group('streams')],
   ['quota of 1000 bytes', { quotas: [{ entity: { user: null }, quotas: { consumer_byte_rate: 1_000 } }] }],
-])('a plan says "%s" where that is so', ([text, view]) => {
+])('a plan says "%s" where it applies', ([text, view]) => {
   expect(textOf(differences({ ...PLAIN_SOURCE, ...view }))).toContain(text)
 })
 

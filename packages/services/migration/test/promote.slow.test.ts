@@ -7,7 +7,7 @@ import { answerWithoutRecords, before, besides, ORDERS, replacing, Sites, smallC
 
 const NO_QUIET_PERIOD = { topics: [], quietMs: 0 }
 
-test('a source whose topic is not the copied one gives neither a promotion nor its offsets', async () => {
+test('a mirror is not promoted, and gets no offsets, if the source has a different topic of that name', async () => {
   await using sites = await Sites.create()
   const { source, target } = sites
   await sites.link('copied')
@@ -59,7 +59,7 @@ test('a record that the source gets while the offsets of groups are copied preve
   ])
 })
 
-test('a promotion leaves the last offset of a group here, although a slower look comes between', async () => {
+test("a promotion keeps a group's final offset even if a slower poll interferes", async () => {
   await using sites = await Sites.create()
   await sites.write('both', 'a=1', 'b=2', 'c=3')
   await sites.link('copied')
@@ -96,7 +96,7 @@ test('a poll that began before a promotion cannot change an offset afterwards', 
   expect(await groups.offsets('billing')).toMatchObject([{ offset: 1 }])
 })
 
-test('commands with another cluster than that of the brokers do not bring its quotas here', async () => {
+test('a command run against the wrong source cluster does not copy its quotas', async () => {
   await using source = await smallCluster()
   await using wrong = await smallCluster({ topics: { orders: { records: [{ value: 'one' }] } } })
   await using target = await besides(source)
@@ -190,14 +190,14 @@ test('a copy that a second command creates at the same moment is not refused', a
   expect(await startMove(source.client, late, { topics: [] })).toMatchObject({ known: ['orders'], refused: [] })
 })
 
-test('a start knows a copy whose source has got its topic id later, by an upgrade', async () => {
+test('start recognizes a mirror whose source gained a topic ID in a later upgrade', async () => {
   await using sites = await Sites.create()
   await sites.link('copied')
   await sites.target.admin.alterTopicConfigs('orders', { 'mirror.source': `${ZERO_UUID}:orders` })
   expect(await startMove(sites.source, sites.target, { topics: [] })).toMatchObject({ known: ['orders'], refused: [] })
 })
 
-test('a start refuses names that stand for no topic, and topics of that name that are no copies', async () => {
+test('start refuses names that match no topic, and existing topics that are not mirrors', async () => {
   await using source = await smallCluster({ topics: { orders: {}, prices: {} } })
   await using target = await smallCluster({ topics: { prices: {} } })
   expect(await startMove(source.client, target.client, { topics: ['orders', 'prices', 'paymnts*'] })).toMatchObject({

@@ -75,7 +75,7 @@ function checkMoves({ brokers, partitions }: Case, plan: Plan): void {
 }
 
 describe('a balance plan', () => {
-  it.each(SEEDS)('keeps factors and racks, and has nothing to add to its result (seed %i)', (seed) => {
+  it.each(SEEDS)('keeps replication factors and rack spread, and is idempotent (seed %i)', (seed) => {
     const given = drawn(seed, seed % 2 === 0 ? 'racks' : 'no racks')
     const plan = planBalance(given.brokers, given.partitions)
     checkMoves(given, plan)
@@ -106,7 +106,7 @@ describe('a balance plan for', () => {
     expect(plan.after.map(({ replicas, leaders }) => [replicas, leaders])).toEqual([1, 2, 3, 4].map(() => [6, 3]))
   })
 
-  it('brokers with as many replicas evens out their sizes', () => {
+  it('brokers with equal replica counts evens out their sizes', () => {
     const large = topic([[1], [1], [1], [1]], 10e9)
     const small = topic([[2], [2], [2], [2]], 1e9).map((one) => ({ ...one, topic: 'small' }))
     const plan = planBalance([broker(1), broker(2)], [...large, ...small])

@@ -49,7 +49,7 @@ it('SQL and the search find a field of Protobuf by its declared name and by its 
   expect(records.map((record) => compileFilter(condition).matches(record, decode))).toEqual([true, false])
 })
 
-it('so do the functions for JSON, and the result shows each field once', async () => {
+it('JSON functions accept both field names, and the result shows each field once', async () => {
   const sql = `select json_extract(o.value, '$.order_id'), line.value->>'item_name', o.value
     from orders o, json_each(o.value, '$.order_lines') line where line.value->>'item_name' collate nocase = 'TEA'`
   const { columns, rows } = await runQuery(cluster.client, sql, { decode })

@@ -241,7 +241,7 @@ it.each(['records', 'topic', 'tier', 'records, with a restart'])(
   },
 )
 
-it('frees a full store of a deleted topic, although the newest point has it', async () => {
+it('removes a deleted topic from a full store, even though the newest point includes it', async () => {
   const site = await Site.with(TIERED, { broker: QUICK })
   const { cluster, store } = site
   await cluster.write(7)
@@ -290,7 +290,7 @@ describe('while a topic is being restored', () => {
   })
 })
 
-it('assigns no producer ID that restored logs may have before it knows whose the bucket is', async () => {
+it('assigns no producer ID that restored logs may contain until it knows who owns the bucket', async () => {
   const cluster = new UploadingCluster('early', 1, new Map([['remote.log.storage.url', 's3://bucket']]))
   cluster.bucket.outage('refused', 5_000_000)
   await cluster.topic('t', [[1]])
@@ -455,7 +455,7 @@ describe('with slow uploads', () => {
     expect(site.backups(1).status.pointAt).not.toBeNull()
   })
 
-  it('uploads a compacted log that takes longer than a cut may, while its tombstones expire', async () => {
+  it("uploads a compacted log that exceeds a cut's time limit, while its tombstones expire", async () => {
     using _ = overrideLimits(SMALL)
     const topic = { 'cleanup.policy': 'compact', 'min.cleanable.dirty.ratio': '0', 'segment.ms': '1000' }
     const lags = { 'delete.retention.ms': '1000', 'min.compaction.lag.ms': '60000' }

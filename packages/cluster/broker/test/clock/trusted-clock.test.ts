@@ -90,7 +90,7 @@ describe.each([MONTH_MS, -MONTH_MS])('a clock that is wrong by %i ms', (errorMs)
     ])
   })
 
-  it('is doubted for an hour on a single node', () => {
+  it('is distrusted for an hour on a single node', () => {
     const clocks = new Clocks(0)
     clocks.restartFirst({ errorMs })
     clocks.pass(HOUR_MS - MINUTE_MS)
@@ -110,7 +110,7 @@ describe.each([MONTH_MS, -MONTH_MS])('a clock that is wrong by %i ms', (errorMs)
   })
 })
 
-it('a jump of all clocks is doubted', () => {
+it('a jump of all clocks is distrusted', () => {
   const clocks = new Clocks(0, 0, 0)
   clocks.errorsMs.fill(MONTH_MS)
   clocks.pass(HOUR_MS - MINUTE_MS)
@@ -118,7 +118,7 @@ it('a jump of all clocks is doubted', () => {
 })
 
 it.each([2, 3])(
-  'an empty broker among %i shares the doubt of the others, also of one that has just started',
+  'an empty broker among %i distrusts the same jump as its peers, even a peer that has just started',
   (count) => {
     const clocks = new Clocks(...Array.from({ length: count }, () => 0))
     clocks.errorsMs.fill(MONTH_MS)
@@ -153,7 +153,7 @@ it('new records age as usual while downtime is unconfirmed', () => {
   expect(clocks.ageMs(writtenMs)).toBe(5 * MINUTE_MS)
 })
 
-it('the hour adds up across restarts, but not for a further jump', () => {
+it('the one-hour wait accumulates across restarts, but starts over for a further jump', () => {
   const clocks = new Clocks(0)
   for (const restart of [{ downMs: MONTH_MS }, {}, { errorMs: 12 * MONTH_MS }]) {
     clocks.restartFirst(restart)

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import { AlterPartitionRequests } from '../../src/controller-link/alter-partition-requests.ts'
 import { brokerCounters } from '../../src/metrics.ts'
 
-test('only so many ISR changes wait for the controller, and each gets one outcome', () => {
+test('the number of ISR changes in flight is limited, and each gets one outcome', () => {
   using _ = overrideLimits({ isrChangesPerRequest: 2, isrChangesInFlight: 4 })
   const frames: (readonly AlterPartitionItem[])[] = []
   const outcomes: string[] = []

@@ -86,7 +86,7 @@ describe('a broker whose connection broke', () => {
     expect(member.decisions).toBe(1)
   })
 
-  test('is lost for five seconds only without a controller, because this broker may be disconnected itself', () => {
+  test('is lost for only five seconds if there is no controller, because this broker may be the one cut off', () => {
     const member = new Member()
     member.connected = false
     member.failures.connectionLost(2)

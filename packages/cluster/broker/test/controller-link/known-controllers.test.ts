@@ -85,7 +85,7 @@ describe('the controllers that a broker knows', () => {
     await expect.poll(hostsOfCopy).toEqual(['copy'])
   })
 
-  it('are found where another one sees them, because the configuration may be older', async () => {
+  it('are looked up at the address that another controller reports, because the configuration may be stale', async () => {
     const known = await start([
       [1, 'one'],
       [2, 'two'],

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { findHttpEndpoint, findPeerAddress, registeredListeners } from '../../src/controller-link/listener-names.ts'
 import type { BrokerConfig } from '../../src/types.ts'
 
-test('nodes find the address for nodes, also if a listener for clients is called PEER', () => {
+test('nodes find the inter-node address even if a client listener is named PEER', () => {
   const clients = { host: 'b1', port: 9092 }
   const peerAddress = { host: 'b1', port: 19092 }
   const listeners = [{ name: 'PEER', bind: clients, advertised: clients, securityProtocol: 'PLAINTEXT' as const }]
@@ -13,7 +13,7 @@ test('nodes find the address for nodes, also if a listener for clients is called
   expect(findPeerAddress(image, 2)).toBeNull()
 })
 
-test('the HTTP endpoint is no listener for clients that is called HTTP', () => {
+test('a client listener named HTTP is not mistaken for the HTTP endpoint', () => {
   const clients = { host: 'b1', port: 9092 }
   const listeners = [{ name: 'HTTP', bind: clients, advertised: clients, securityProtocol: 'PLAINTEXT' as const }]
   const config = { listeners, peerAddress: { host: 'b1', port: 19092 } } as unknown as BrokerConfig

@@ -298,7 +298,7 @@ describe('a broker and its controller', () => {
     await eventually(() => expect(membership.applied).toBe(true))
   })
 
-  it('part for good if the controller has lacked metadata of the broker for a session timeout', async () => {
+  it("disconnect permanently if the controller has lacked the broker's metadata for a session timeout", async () => {
     const network = new DirectNetwork()
     const controller = new FakeController({ name: 'c0', network })
     const { membership, clock, events } = member(network, ['c0'])
@@ -437,7 +437,7 @@ describe('a forwarded request', () => {
     expect(await made.forward()).toEqual([ErrorCode.NONE, Uint8Array.of(5)])
   })
 
-  it.each([1, 5, 6])('deletes no new topic in place of the one that it meant (version %i)', async (apiVersion) => {
+  it.each([1, 5, 6])('does not delete a topic that was recreated in the meantime (version %i)', async (apiVersion) => {
     const { controller, made } = await withTopics()
     controller.onForward = (frame) => carriedOut(controller, frame)
     controller.notLeader = { leaderId: -1, term: 1 }
@@ -462,7 +462,7 @@ describe('a forwarded request', () => {
     expect([...controller.image.topics.keys()]).toEqual([id])
   })
 
-  it('deletes nothing late for a request that gives both a name and an id', async () => {
+  it('deletes nothing after a delay if it gives both a name and an ID', async () => {
     const { controller, made } = await withTopics()
     controller.onForward = (frame) => carriedOut(controller, frame)
     controller.notLeader = { leaderId: -1, term: 1 }
@@ -481,25 +481,28 @@ describe('a forwarded request', () => {
   it.each([
     [4, ''],
     [5, 'User:alice'],
-  ])('deletes topics late without an error that its client does not know (version %i)', async (apiVersion, sent) => {
-    const network = new DirectNetwork()
-    const made = member(network, ['c0'])
-    const topics = { topics: [], topicNames: ['t'], timeoutMs: 5_000 }
-    const body = encodeToBytes(DeleteTopicsApi.request, apiVersion, topics)
-    const request = { apiKey: DeleteTopicsApi.key, apiVersion, principal: 'User:alice', body, timeoutMs: 5_000 }
-    const answer = made.send(request)
-    const controller = new FakeController({ name: 'c0', network })
-    const principals: string[] = []
-    controller.onForward = (frame) => {
-      principals.push(frame.principal)
-      return carriedOut(controller, frame)
-    }
-    expect((await answer)[0]).toBe(ErrorCode.NONE)
-    // Check the forwarded principal, because it decides whether a quota applies.
-    expect(principals).toEqual([sent])
-  })
+  ])(
+    'deletes topics after a delay without returning an error that its client does not know (version %i)',
+    async (apiVersion, sent) => {
+      const network = new DirectNetwork()
+      const made = member(network, ['c0'])
+      const topics = { topics: [], topicNames: ['t'], timeoutMs: 5_000 }
+      const body = encodeToBytes(DeleteTopicsApi.request, apiVersion, topics)
+      const request = { apiKey: DeleteTopicsApi.key, apiVersion, principal: 'User:alice', body, timeoutMs: 5_000 }
+      const answer = made.send(request)
+      const controller = new FakeController({ name: 'c0', network })
+      const principals: string[] = []
+      controller.onForward = (frame) => {
+        principals.push(frame.principal)
+        return carriedOut(controller, frame)
+      }
+      expect((await answer)[0]).toBe(ErrorCode.NONE)
+      // Check the forwarded principal, because it decides whether a quota applies.
+      expect(principals).toEqual([sent])
+    },
+  )
 
-  it.each(byName)('changes no new topic in place of the one that it meant (%s)', async (_, api, request) => {
+  it.each(byName)('does not change a topic that was recreated in the meantime (%s)', async (_, api, request) => {
     const { controller, made } = await withTopics()
     const carried: string[] = []
     const text = (body: Uint8Array): string => new TextDecoder().decode(body)

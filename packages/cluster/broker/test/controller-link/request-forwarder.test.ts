@@ -7,7 +7,7 @@ import { testWorld } from '@millrace/sim-world'
 import { expect, test } from 'vitest'
 import { RequestForwarder } from '../../src/controller-link/request-forwarder.ts'
 
-test('10,000 requests of clients wait for a controller, each of 8 MiB at most', () => {
+test('up to 10,000 client requests of at most 8 MiB each wait for a controller', () => {
   const world = testWorld()
   const image = { index: 0, topicByName: () => null }
   const forwards = new RequestForwarder({

@@ -46,7 +46,7 @@ const only = (generations: DirectoryGenerations): number => {
   return generations.list[0]?.generation as number
 }
 
-describe('the stamp of a log directory', () => {
+describe('the generation of a log directory', () => {
   it('is valid when it is on disk, and rises with each process, also if the clock was set back', async () => {
     const machine = new Machine()
     const before = await machine.process()

@@ -5,7 +5,7 @@ import { batchOf } from '../cluster.ts'
 
 const LAST_OFFSET_DELTA_AT = 23
 
-test('what compaction has removed from a batch is no record', () => {
+test('a record that compaction removed from a batch does not count', () => {
   const batch = batchOf(['a', 'b'])
   expect([0, 1].map((from) => findFirstRecord(batch, from))).toEqual([0, 1])
   new DataView(batch.buffer, batch.byteOffset).setInt32(LAST_OFFSET_DELTA_AT, 4)

@@ -84,7 +84,7 @@ describe('after a compaction, a start from the log alone', () => {
     expect(readAgain(of).isAborted(7, 1)).toBe(false)
   })
 
-  it('remembers a producer whose records were all replaced as long as one with records', () => {
+  it('remembers a producer whose records were all replaced for as long as a producer that still has records', () => {
     const of = setup(HOURLY)
     of.writer.write('user', 'v', 'idempotent')
     for (let i = 0; i < 3; i++) of.writer.write('user', 'w')

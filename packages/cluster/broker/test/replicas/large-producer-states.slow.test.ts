@@ -129,7 +129,7 @@ describe('a partition with many producers and aborted transactions', () => {
     expect(bytes).toBeLessThan(node.log.sizeBytes / 2)
   })
 
-  it('reads the log in place of an increment that is lost', () => {
+  it('falls back to the log if an incremental snapshot is lost', () => {
     const node = start()
     abort(node, 200)
     stop(node, 'stopped')

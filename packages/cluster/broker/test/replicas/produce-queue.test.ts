@@ -19,7 +19,7 @@ function queue() {
 
 const STAMP = { baseOffset: 100, leaderEpoch: 7, logAppendTimeMs: -1 }
 
-describe('the produces of a partition', () => {
+describe('the produce requests of a partition', () => {
   it('get their offset and leader epoch in place, and their CRC stays valid', () => {
     const { queue: produces, callback } = queue()
     const [one, two] = [batchOf(['a', 'b', 'c']), batchOf(['d'])]
@@ -122,8 +122,8 @@ describe('the produces of a partition', () => {
   })
 })
 
-describe('answers', () => {
-  it('that add other answers are followed by them in the next turn', () => {
+describe('responses', () => {
+  it('that queue further responses are followed by them in the next turn', () => {
     const responses = new AppendResponses(() => {})
     const order: string[] = []
     responses.fail(() => {
@@ -136,7 +136,7 @@ describe('answers', () => {
     expect(order).toEqual(['first', 'second'])
   })
 
-  it('to repeated batches that are staged are given with the first one, each by its own acks', () => {
+  it("to retries of staged batches are sent with the original's, each according to its own acks", () => {
     const { queue: produces, responses, answered, callback } = queue()
     const batch = (seq: number): Uint8Array =>
       batchOf(['a'], undefined, { producerId: 7, producerEpoch: 0, baseSequence: seq })

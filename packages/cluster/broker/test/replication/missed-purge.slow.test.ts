@@ -55,7 +55,7 @@ describe('a key that was deleted while a replica was away stays deleted', () => 
     },
   )
 
-  it('under a leader that never had the tombstone, because it was copied anew itself', async () => {
+  it('under a leader that never had the tombstone, because its own log was copied again', async () => {
     const topic = await Compacted.created('second hand')
     const { partition } = topic
     const { cluster } = partition

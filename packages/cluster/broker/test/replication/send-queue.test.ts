@@ -188,7 +188,7 @@ describe('what a follower gets', () => {
     )
   })
 
-  it('gathers while a small frame is not acknowledged, for a millisecond at most', () => {
+  it('lingers for up to a millisecond while a small frame is unacknowledged', () => {
     const { queue, session, drain, timers, time, wakes } = sending()
     const partitions = [new Partition(), new Partition()]
     const sessions = partitions.map((partition, at) => session(partition, at + 1))
@@ -217,7 +217,7 @@ describe('what a follower gets', () => {
     expect(drain().frames.length).toBe(1)
   })
 
-  it('does not gather after a large frame', () => {
+  it('does not linger after a large frame', () => {
     const { queue, session, drain } = sending()
     const partition = new Partition()
     const one = session(partition, 1)
@@ -266,7 +266,7 @@ describe('what a follower gets', () => {
     expect(queue.inFlightBytes).toBe(0)
   })
 
-  it.each(['the tail cache', 'disk'])('comes from %s also while another partition keeps the window', (source) => {
+  it.each(['the tail cache', 'disk'])('comes from %s even while another partition fills the window', (source) => {
     const { queue, session, drain, time } = sending()
     const [hanging, healthy] = [new Partition(), new Partition()]
     hanging.append(10, 1_000_000)

@@ -38,7 +38,7 @@ test('the batch of a new producer is written after the controllers have forgotte
   expect(cluster.named(1, 't').log.endOffset).toBe(2)
 })
 
-test('a broker that has missed the last blocks of another one gives none of their ids', async () => {
+test("a broker that missed another broker's latest ID blocks assigns none of their IDs", async () => {
   const cluster = new VirtualCluster('missed', 2)
   await cluster.topic('t', [[1, 2]])
   await newProducerId(cluster, 2)

@@ -117,7 +117,7 @@ describe('a node without a cluster', () => {
   it.each([
     ['', 0],
     [' and answers after a second', 1000],
-  ])('creates none if its file is that of a node that is running%s', async (_what, afterMs) => {
+  ])('creates none if its configuration was copied from a running node%s', async (_what, afterMs) => {
     group = new Cluster({ nodes: 1 })
     group.start()
     await group.commit('before')

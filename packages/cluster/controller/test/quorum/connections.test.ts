@@ -9,7 +9,7 @@ import type { Quorum } from '../../src/index.ts'
 
 const [OWN_ID, OTHER_ID] = ['AAAAAAAAAAAAAAAAAAAAAQ', 'AAAAAAAAAAAAAAAAAAAAAg']
 
-test('a node that has stopped opens no connection when a controller answers that it had asked before', () => {
+test('a stopped node opens no connection when a controller responds to an earlier query', () => {
   const opened: PeerHandler[] = []
   const stream: PeerStream = { send: () => true, sendParts: () => true, queuedBytes: 0, close: () => undefined }
   const world: World = {

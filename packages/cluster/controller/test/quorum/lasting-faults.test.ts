@@ -17,7 +17,7 @@ describe('a disk that stalls', () => {
   it.each([
     ['hangs', Infinity],
     ['crawls', 3000],
-  ])('makes the leader hand over if it %s, and counts again when it is well', async (_, delayMs) => {
+  ])('makes the leader hand over if it %s, and is used again once it recovers', async (_, delayMs) => {
     const [group, sick, ...others] = await running(3)
     sick.machine.slowDisk(delayMs)
     group.propose(sick, 'stuck')
@@ -154,7 +154,7 @@ describe('links that stay cut', () => {
   })
 })
 
-it('an election timeout below the interval of heartbeats leaves a leader in office', async () => {
+it('an election timeout below the heartbeat interval does not depose the leader', async () => {
   const group = new Cluster({ nodes: 3, electionTimeoutMs: 1 })
   group.start()
   await group.commit('before')

@@ -97,7 +97,7 @@ describe('a second node with a node id that is in use', () => {
   })
 })
 
-it('a controller that reaches itself at the address of another one does not take itself for a second node', async () => {
+it("a controller that reaches itself at another controller's address does not mistake itself for a duplicate", async () => {
   group = new Cluster({ nodes: 2, port: () => 9001, host: () => 'node-1' })
   group.start(1)
   const isNotified = (): boolean => group.log.lines.some(({ event }) => event.includes('leads to this node itself'))

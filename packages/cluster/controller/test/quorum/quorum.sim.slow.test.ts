@@ -28,7 +28,7 @@ describe('quorum members with random crashes, lost writes and broken connections
     expect(storm(seed).committed).toBeGreaterThan(0)
   })
 
-  it('do the same for the same seed', () => {
+  it('behave identically for the same seed', () => {
     expect(storm(7).fingerprint).toBe(storm(7).fingerprint)
   })
 

@@ -58,7 +58,7 @@ describe('a controller that is not configured as a voter', () => {
     expect(await waiting).toBe('done')
   })
 
-  it('is refused twice, and so is the removal of what is no voter', async () => {
+  it('cannot be added twice, and a non-voter cannot be removed', async () => {
     cluster()
     group.start()
     await group.commit('x')

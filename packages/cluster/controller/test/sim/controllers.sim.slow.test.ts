@@ -219,7 +219,7 @@ function must(condition: unknown, what: string): void {
 
 describe('controllers with random requests and faults', () => {
   test.each(Array.from({ length: SEEDS }, (_, at) => FIRST + at))(
-    'show and answer only what is committed, and come to rest (seed %i)',
+    'expose only committed state, and eventually settle (seed %i)',
     (seed) => {
       const simulation = new Simulation(seed)
       const trail: string[] = []

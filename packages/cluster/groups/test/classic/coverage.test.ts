@@ -42,7 +42,7 @@ class Group extends ShardHarness {
 test.each([
   ['t', 't has no owner for partition 1'],
   ['u', 'u has no owner for partition 0'],
-])('a static leader that restarts after %s got partitions assigns again', (topic, detail) => {
+])('a static leader reassigns when it restarts after partitions were added to %s', (topic, detail) => {
   const group = new Group()
   expect(group.joinAs('')).toMatchObject({ generation: 1, skipAssignment: true })
   group.topics.set(topic, 2)
@@ -51,7 +51,7 @@ test.each([
   expect(group.rejoinsIn(60)).toBe(0)
 })
 
-test('an assignor that leaves partitions out is asked once for each change of its topics, by whichever coordinator', () => {
+test('an assignor that omits partitions causes only one rebalance per topic change, even across coordinators', () => {
   const group = new Group()
   group.topics.set('t', 2)
   group.reload()
@@ -64,14 +64,14 @@ test('an assignor that leaves partitions out is asked once for each change of it
   expect(group.rejoinsIn(60)).toBe(1)
 })
 
-test('a leader that was asked while its metadata was stale is asked again when it restarts', () => {
+test('a leader that reassigned with stale metadata must reassign again when it restarts', () => {
   const group = new Group()
   group.topics.set('t', 2)
   expect(group.rejoinsIn(3)).toBe(1)
   expect(group.joinAs('').skipAssignment).toBe(false)
 })
 
-test('the members have time for a second round before the coordinator starts it', () => {
+test('the coordinator gives members time to start the second rebalance round themselves', () => {
   const group = new Group()
   group.assignment = assignmentOf({})
   group.joinAs(group.leader.memberId)

@@ -170,7 +170,7 @@ describe('Heartbeat', () => {
     expect(harness.heartbeat(leader)).toBe(ErrorCode.REBALANCE_IN_PROGRESS)
   })
 
-  test('is required even in a process that is always late', () => {
+  test('is still required when every tick of the coordinator is late', () => {
     const harness = new ShardHarness()
     harness.stable(1)
     for (let late = 0; late < 2; late++) {
@@ -233,7 +233,7 @@ describe('LeaveGroup', () => {
     expect(joins.map(({ response }) => response.error)).toEqual([0, 0])
   })
 
-  test('from a client that got a member id and never joined with it disturbs nobody', () => {
+  test('from a pending member that never joined causes no rebalance', () => {
     const harness = new ShardHarness()
     harness.stable(1)
     const { memberId } = harness.join().response
@@ -368,7 +368,7 @@ describe('a static member', () => {
   })
 })
 
-test('static members of which none joins again cost no time, even with a rebalance timeout of 0', () => {
+test('static members that never rejoin cause no busy loop, even with a rebalance timeout of 0', () => {
   const harness = new ShardHarness()
   const said = { rebalanceTimeoutMs: 0 }
   const a = harness.join({ ...said, groupInstanceId: 'a' }).response

@@ -33,7 +33,7 @@ test.each([
   expect(again.response).toMatchObject({ error: NONE, generation: restarted.generation + 1 })
 })
 
-test('the others do not wait for a member that has left', () => {
+test('the remaining members do not wait for a member that has left', () => {
   const harness = new ShardHarness()
   const [staying, leaving] = harness.stable(2) as [JoinGroupResponse, JoinGroupResponse]
   harness.leave({ memberId: leaving.memberId })

@@ -42,7 +42,7 @@ describe('a subscription with a regular expression', () => {
     ['\\Q__consumer_offsets\\E', '__consumer_offsets:0'],
     ['__consumer_offsets|returns', 'returns:0 __consumer_offsets:0'],
     ['\\_\\_c.*', '__consumer_offsets:0'],
-  ])('matches internal topics only with their underscores: %s', (regex, topics) => {
+  ])('matches internal topics only if the pattern contains two underscores: %s', (regex, topics) => {
     const group = withTopics()
     joinBy(group, regex)
     expect(topicsOf(group)).toBe(topics)
@@ -152,7 +152,7 @@ describe('a subscription with a regular expression', () => {
     expect(group.group.isSubscribed(`${suffix}-7`)).toBe(true)
   })
 
-  test('matches only topics that the member may describe; its rights are looked at again after ten minutes', () => {
+  test('matches only topics that the member may describe, and rechecks permissions after ten minutes', () => {
     const group = withTopics()
     const hidden = new Set(['orders.us'])
     const mayDescribe = (topic: string): boolean => !hidden.has(topic)
@@ -251,7 +251,7 @@ describe('members with one regular expression and different permissions', () => 
     expect([wide.partitions, narrow.partitions]).toEqual([12, 2])
   })
 
-  test('always have what the ACLs of their last heartbeat allow, and together every topic that one may describe', () => {
+  test("are assigned only what their last heartbeat's ACLs allow, and together cover every allowed topic", () => {
     const topics = ['t0', 't1', 't2']
     const step = fc.record({
       kind: fc.constantFrom('beat', 'beat', 'toggle', 'reload', 'leave'),

@@ -29,7 +29,7 @@ describe('a static member', () => {
     expect(Object.keys(group.assignments()).sort()).toEqual(['b', 'z'])
   })
 
-  test('that comes back with topic names reads no more what its former pattern matched', () => {
+  test('that returns with topic names no longer reads the topics of its former pattern', () => {
     const group = new GroupHarness()
     group.topics.set('t', 1)
     const topicId = group.topics.set('u', 1)

@@ -87,7 +87,7 @@ describe.each([
 })
 
 describe('the offsets of an empty group', () => {
-  test('are looked at once in each interval, even if they are very many', () => {
+  test('are checked once per interval, even if there are very many', () => {
     const harness = new ShardHarness()
     const id = harness.topics.set('t', 25_000)
     const partitions = Array.from({ length: 25_000 }, (_, partition) => {
@@ -99,7 +99,7 @@ describe('the offsets of an empty group', () => {
     expect(harness.shard.nextDueMs).toBe(harness.nowMs + CHECK_MS)
   })
 
-  test('are kept for a week after the upgrade from a version that did not write since when it is empty', () => {
+  test('are kept for a week after an upgrade from a version that did not store when the group became empty', () => {
     const { harness, leave } = ofConsumers()
     leave()
     const group = { name: 'consumerGroup', key: { groupId: 'g' } } as const
@@ -152,7 +152,7 @@ describe('the offsets of an empty group', () => {
     ['the usual', -1, 7 * DAY_MS],
     ['their own', DAY_MS, DAY_MS],
   ])(
-    'are kept for %s time by the coordinator after one whose clock was late until it died',
+    "are kept for %s retention time if the previous coordinator's clock was behind until it died",
     (_, retentionMs, keptMs) => {
       const harness = committedLate(30, retentionMs)
       startAgain(harness)
@@ -165,7 +165,7 @@ describe('the offsets of an empty group', () => {
     },
   )
 
-  test('keep their time when a clock that was late by less is set right and another coordinator follows', () => {
+  test('keep their full retention time when a clock that was six days behind is corrected before a failover', () => {
     const harness = committedLate(6)
     harness.advance(CHECK_MS)
     startAgain(harness)
@@ -289,7 +289,7 @@ describe.each(['classic', 'consumer'])(
       expect(readers.offset).toBe(-1)
     })
 
-    test('has the full time again after a member has subscribed for a moment', () => {
+    test('gets a full retention period again after a member has briefly subscribed', () => {
       const readers = new Readers(protocol)
       readers.leave('quiet')
       for (const days of [0, 6]) readers.pass(days)

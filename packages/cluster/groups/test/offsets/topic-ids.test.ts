@@ -48,7 +48,7 @@ describe('the offset of a deleted topic', () => {
     expect([...harness.shard.groups()]).toEqual([])
   })
 
-  test('is removed without the offset of its successor', () => {
+  test('is removed without affecting the offset of the recreated topic', () => {
     const harness = new ShardHarness()
     const old = harness.topics.set('t', 1)
     harness.commit({ 't:0': 1000 })
@@ -143,7 +143,7 @@ describe('an offset in a transaction that is open while its topic is deleted and
     expect(stable(harness)).toBe(-1)
   })
 
-  test('is removed without the one that another transaction commits for the new topic', () => {
+  test("is removed without affecting another transaction's offset for the new topic", () => {
     const harness = new ShardHarness()
     const old = harness.topics.set('t', 1)
     harness.commit({ 't:0': 1 })

@@ -170,7 +170,7 @@ describe('offsets that are committed in a transaction', () => {
   })
 
   test.each([true, false])(
-    'cost a group no pattern when compaction has moved its members behind them (%s)',
+    'do not make a group lose its pattern when compaction leaves its member records after them (%s)',
     (commit) => {
       const harness = new ShardHarness()
       harness.topics.set('t', 1)
@@ -207,7 +207,7 @@ describe('offsets that are committed in a transaction', () => {
     expect(transactions.offset).toBe(100)
   })
 
-  test('are refused from an older member epoch with the only error after which a producer can go on', () => {
+  test('are refused from an older member epoch with an error that is not fatal to producers', () => {
     const transactions = new Transactions()
     const { harness } = transactions
     harness.topics.set('t', 1)

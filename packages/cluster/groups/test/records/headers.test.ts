@@ -40,7 +40,7 @@ test('an offset of version 4 keeps the id of its topic and its own retention tim
   expect(harness.fetch()).toEqual({})
 })
 
-test('an invalid header costs no offset', () => {
+test('an offset with an invalid header is still read', () => {
   const harness = new ShardHarness()
   harness.topics.set('t', 1)
   harness.commit({ 't:0': 7 })

@@ -111,7 +111,7 @@ describe('Produce', () => {
       expect(answers.map((all) => all?.map(({ baseOffset }) => baseOffset))).toEqual([of(0), of(1)])
     })
 
-    test('and appends also those of a client that has gone', () => {
+    test('and still appends the batches of a client that has disconnected', () => {
       const { world, connect, request, appended } = slow()
       const client = connect()
       client.send(ProduceApi, 9, request(0))
@@ -359,7 +359,7 @@ describe('Produce with topic ids', () => {
     expect(index?.partitionResponses[0]?.errorCode).toBe(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
   })
 
-  test('does not append to the next topic of the name, when it has waited for another request', () => {
+  test('does not append to a recreated topic after waiting behind another request', () => {
     const { world, broker, connect } = harness()
     const [replica] = broker.topic('t')
     const client = connect()

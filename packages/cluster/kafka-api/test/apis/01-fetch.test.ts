@@ -209,7 +209,7 @@ describe('Fetch', () => {
     ])
   })
 
-  test('reports a failed remote read only in a response without records, which kafkajs would discard', () => {
+  test('reports a failed remote read only if the response has no records, because kafkajs would discard them', () => {
     const { broker, world, connect } = harness()
     const [replica] = broker.topic('remote')
     broker.topic('healthy')

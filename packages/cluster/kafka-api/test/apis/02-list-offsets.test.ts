@@ -47,7 +47,7 @@ describe('ListOffsets', () => {
     [-4, 7, 8],
     [-5, 8, 9],
     [-6, 10, 11],
-  ])('does not know timestamp %i in version %i but in version %i', (timestamp, before, since) => {
+  ])('rejects timestamp %i in version %i and supports it in version %i', (timestamp, before, since) => {
     const { broker, connect } = harness()
     broker.topic('t')
     const client = connect()
@@ -55,7 +55,7 @@ describe('ListOffsets', () => {
     expect(list(client, [timestamp], { version: since })[0]?.errorCode).toBe(ErrorCode.NONE)
   })
 
-  test('does not know other negative timestamps', () => {
+  test('rejects other negative timestamps', () => {
     const { broker, connect } = harness()
     broker.topic('t')
     const errors = list(connect(), [-7, -(2 ** 63)]).map(({ errorCode }) => errorCode)

@@ -61,7 +61,7 @@ describe('OffsetFetch', () => {
     for (const version of [2, 7]) expect(ask(version)).toMatchObject({ errorCode: 14, topics: [] })
   })
 
-  test('sends clients to the coordinator again when it is not available, because older ones would stop', () => {
+  test('makes clients rediscover an unavailable coordinator, because older clients would otherwise stop', () => {
     const { client, groups } = groupHarness()
     groups.error = ErrorCode.COORDINATOR_NOT_AVAILABLE
     const { errorCode } = client.ask(OffsetFetchApi, 7, one([{ name: 't', partitionIndexes: [1] }]))

@@ -89,7 +89,7 @@ describe('DescribeConfigs', () => {
     expect(entry(ask(client, 4, '1'), 'log.cleaner.threads')?.value).toBe('2')
   })
 
-  test('returns the delivery limit that applies to a group whose own exceeds a lowered maximum', () => {
+  test("returns the effective delivery limit when a group's own limit exceeds a lowered maximum", () => {
     const { broker, connect } = harness({ properties: { 'group.share.max.delivery.count.limit': '6' } })
     broker.image.set({ kind: 'group', name: 'g' }, 'share.delivery.count.limit', '10')
     const limit = entry(ask(connect(), 32, 'g'), 'share.delivery.count.limit')

@@ -38,7 +38,7 @@ describe('DescribeTopicPartitions', () => {
     }
   })
 
-  test('lists all topics once for all pages, and again when a topic has replaced another', () => {
+  test('sorts the topics once for all pages, and again when a topic has replaced another', () => {
     const of = harness()
     const { image } = of.broker
     const topics = ['c', 'a', 'b'].map((name) => image.addTopic(name, [{}]))

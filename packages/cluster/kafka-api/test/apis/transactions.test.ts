@@ -57,7 +57,7 @@ describe('the coordinator of a transactional id', () => {
     ])
   })
 
-  test('adds no partition of a copy before its promotion, and lets the client try again', () => {
+  test('refuses partitions of a mirror topic with a retriable error until it is promoted', () => {
     const { client, broker } = transactionHarness()
     broker.image.set({ kind: 'topic', name: 't' }, 'mirror.source', 'hSsoLmkSRlCYXSPjO1mLDw:t')
     client.send(AddPartitionsToTxnApi, 3, {
@@ -149,7 +149,7 @@ test('TxnOffsetCommit is not overtaken by later requests while the transaction i
   expect(dropped).toBe(2)
 })
 
-test('TxnOffsetCommit waits for its own confirmation, whatever becomes of the request before', () => {
+test('TxnOffsetCommit waits for its own confirmation, whatever happens to the previous request', () => {
   const { client, groups, world } = transactionHarness()
   const calls: Parameters<typeof groups.submitInTransaction>[0][] = []
   groups.submitInTransaction = (call) => {

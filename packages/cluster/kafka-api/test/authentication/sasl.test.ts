@@ -184,7 +184,7 @@ test.each([
   expect(response.errorCode).toBe(errorCode)
 })
 
-test('an unknown user and a wrong password have the same messages, the same delay and a salt that stays', () => {
+test('an unknown user and a wrong password get the same messages, the same delay and a stable salt', () => {
   const { world, connect } = secured()
   const attempt = (user: string) => {
     const started = world.time.nowUs
@@ -209,7 +209,7 @@ describe('the challenge for an unknown user', () => {
     })
   const names = Array.from({ length: 8 }, (_, at) => `nobody-${at}`)
 
-  test('is the same on all nodes and after a restart, and another one in another cluster', () => {
+  test('is the same on all nodes and after a restart, but differs between clusters', () => {
     const [one, other] = [challenges(secured(), names), challenges(secured(), names)]
     expect(other).toEqual(one)
     const elsewhere = challenges(secured({}, clusterOf({ bob: BOB }, 'another secret')), names)
@@ -221,7 +221,7 @@ describe('the challenge for an unknown user', () => {
     expect(other?.filter((challenge) => one?.includes(challenge))).toEqual([])
   })
 
-  test('looks like that of the users whom Kafka’s tools, ours and others have created', () => {
+  test('resembles the challenges of real users, whichever tool created them', () => {
     const text = Buffer.from('1k7qfh3v0lz9m2x8c4b6n5a1s')
     const byTool = credential('secret', 'sha256', 32, text)
     const parametersOf = (challenge: string): string => {
@@ -236,7 +236,7 @@ describe('the challenge for an unknown user', () => {
     expect(looks({ ann: byTool, bob: BOB })).toEqual(new Set(['text 5000', '4 5000']))
   })
 
-  test('also fits the first user, who can still log in when others have been created', () => {
+  test('also applies to the bootstrap user, who can still log in after other users are created', () => {
     const admin = { name: 'admin', password: 'admin-secret' }
     const image = clusterOf({})
     const { connect } = secured({ firstUsers: new Map([['SCRAM-SHA-256', admin]]) }, image)
@@ -247,7 +247,7 @@ describe('the challenge for an unknown user', () => {
   })
 })
 
-test('the password of the file is no longer valid once the cluster had one for the user, with any mechanism', () => {
+test('a password in the properties file stops working once the cluster has stored any credential for the user', () => {
   const image = clusterOf({})
   const { connect } = secured({}, image)
   const logIn = () => scram(connect(), { digest: 'sha512', user: 'admin', password: 'admin-secret' }).isServerRight
@@ -309,7 +309,7 @@ test('requests that follow a login wait until it is checked', async () => {
   expect(client.receive()).toMatchObject([{ value: { errorCode: 0 } }, { value: { errorCode: 0 } }])
 })
 
-describe('a login with a limited time', () => {
+describe('a SASL session with a limited lifetime', () => {
   function loggedIn() {
     const { world, connect } = secured()
     const client = connect()
@@ -327,7 +327,7 @@ describe('a login with a limited time', () => {
     expect(client.ask(ListGroupsApi, 5, GROUPS).errorCode).toBe(0)
   })
 
-  test('ends the connection when a request comes after its end', () => {
+  test('closes the connection when a request arrives after it has expired', () => {
     const { world, client } = loggedIn()
     world.time.pass(10_001)
     client.send(ListGroupsApi, 5, GROUPS)

@@ -38,7 +38,7 @@ function answerLate({ broker }: Harness, carryOut: () => void, fromAttempt = 1):
 
 const DELETION = { topics: [{ name: 't', topicId: ZERO_UUID }], topicNames: [], timeoutMs: 1 }
 
-test('a topic is known to be deleted although the answer of the controller came too late', () => {
+test('a topic deletion is reported although the controller responded too late', () => {
   const { reported, changed } = recorder()
   const of = harness({ changed })
   of.broker.topic('t')
@@ -49,7 +49,7 @@ test('a topic is known to be deleted although the answer of the controller came 
   expect(reported).toMatchObject([{ action: 'delete', type: 'topic', name: 't' }])
 })
 
-test('elections in all topics are known although the answer of the controller came too late', () => {
+test('elections in all topics are reported although the controller responded too late', () => {
   const { reported, changed } = recorder()
   const of = harness({ changed })
   of.broker.topic('t', 2)
@@ -59,7 +59,7 @@ test('elections in all topics are known although the answer of the controller ca
   expect(reported).toMatchObject([{ action: 'elect', name: 't', partitions: [{ partition: 1, from: 1, to: 2 }] }])
 })
 
-test('the ACLs that a filter matched are known to be deleted although the controller was lost', () => {
+test('deleted ACLs are reported although the controller was lost', () => {
   const { reported, changed } = recorder()
   const properties = {
     'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
@@ -114,7 +114,7 @@ function askForQuota(of: Harness, entityName: string): void {
   of.world.time.pass(100)
 }
 
-test('a quota is known to be set although the request writes the address in another notation', () => {
+test('a quota change is reported although the request uses another notation for the address', () => {
   const { reported, changed } = recorder()
   const of = harness({ changed })
   answerLate(of, () => setQuota(of, '2001:db8::1'))
@@ -122,7 +122,7 @@ test('a quota is known to be set although the request writes the address in anot
   expect(reported).toMatchObject([{ type: 'quota', action: 'create' }])
 })
 
-test('a refused request has changed nothing, whoever changes the quota or the feature meanwhile', () => {
+test('a refused request reports no change, even if another client changes the quota or feature meanwhile', () => {
   const { reported, changed } = recorder()
   const of = harness({ changed })
   of.broker.controller.answer = ({ apiKey }) => {
@@ -136,7 +136,7 @@ test('a refused request has changed nothing, whoever changes the quota or the fe
   expect(reported).toStrictEqual([])
 })
 
-test('a request that only validates has changed nothing, whoever creates the topic meanwhile', () => {
+test('a validate-only request reports no change, even if another client creates the topic meanwhile', () => {
   const { reported, changed } = recorder()
   const of = harness({ changed })
   answerLate(of, () => void of.broker.topic('t'))
@@ -146,7 +146,7 @@ test('a request that only validates has changed nothing, whoever creates the top
   expect(reported).toStrictEqual([])
 })
 
-test.each(['times out', 'loses its client'])('records are known to be deleted when the request %s', (end) => {
+test.each(['times out', 'loses its client'])('a record deletion is reported when the request %s', (end) => {
   const { reported, changed } = recorder()
   const of = harness({ changed })
   const [replica] = of.broker.topic('t')
@@ -163,7 +163,7 @@ test.each(['times out', 'loses its client'])('records are known to be deleted wh
   ])
 })
 
-test('a group is known to be deleted when the client does not wait for the answer', () => {
+test('a group deletion is reported even if the client does not wait for the response', () => {
   const { reported, changed } = recorder()
   const { client, groups, world } = groupHarness({ changed })
   client.send(DeleteGroupsApi, 2, { groupsNames: ['billing'] })
@@ -175,7 +175,7 @@ test('a group is known to be deleted when the client does not wait for the answe
   expect(reported).toStrictEqual([{ type: 'group', name: 'billing', action: 'delete' }])
 })
 
-test('a commit of a consumer is dropped with its client, and one without a member looks up its own partitions', () => {
+test("a member's commit is dropped on disconnect, and an offset reset looks up only the partitions that it names", () => {
   const { reported, changed } = recorder()
   const { client, connect, groups, world } = groupHarness({ changed })
   groups.group = {

@@ -78,7 +78,7 @@ describe('an isolated broker', () => {
     expect(served(visits(1))).toEqual([true])
   })
 
-  test('closes its port for a moment when a producer that asks nothing keeps writing', () => {
+  test('closes its port briefly when a producer that never sent ApiVersions keeps writing', () => {
     const { world, served } = isolated('certain')
     const listen = vi.spyOn(world.streams, 'listen')
     served([undefined, undefined])
@@ -95,7 +95,7 @@ describe('a broker that may be isolated', () => {
     expect(served(visits(1), 'other')).toEqual([false])
   })
 
-  test('does not take a burst of requests for a client that has looked elsewhere', () => {
+  test('does not mistake a burst of requests for a client that has tried other brokers', () => {
     const { visit } = isolated('possible')
     expect(visits(20).map(() => visit('test', 1).closedByServer)).not.toContain(false)
   })
@@ -138,12 +138,12 @@ describe('a broker that may be isolated', () => {
     expect(client.ask(DescribeLogDirsApi, 2, { topics: null }).results).toBeDefined()
   })
 
-  test('serves the clients inside of nodes, which reach no more brokers than it does', () => {
+  test('serves internal clients, which cannot reach the other brokers either', () => {
     expect(isolated('possible', true).served(visits(1))).toEqual([true])
     expect(isolated('certain', true).served(visits(1))).toEqual([false])
   })
 
-  test('sends a client away again after a while, and later each time', () => {
+  test('redirects a client again after a grace period that grows each time', () => {
     const { world, visit, served } = isolated('possible')
     for (const termMs of [9_000, 36_000]) {
       expect(served(visits(4))).toEqual([false, false, false, true])

@@ -40,7 +40,7 @@ function pass({ world }: GroupHarness, clients: readonly TestClient[], ms: numbe
   }
 }
 
-describe('the whole requests of a client that has left are carried out in order', () => {
+describe('the fully received requests of a disconnected client are processed in order', () => {
   test('behind a batch that is being decompressed, and the incomplete one is dropped', () => {
     using _ = overrideLimits({ syncCompressedBytes: 0 })
     const { world, client, written, budget } = node()
@@ -120,7 +120,7 @@ describe('a throttled client', () => {
     expect(written()).toEqual([0, 1])
   })
 
-  test('takes no room from the requests of others with those that it has sent ahead', () => {
+  test('does not use up the request budget of other clients with its pipelined requests', () => {
     const { world, broker, client, budget } = node()
     broker.image.limit({ user: null }, { producer_byte_rate: 1000 })
     client.end.send(produces(client, 5))
@@ -174,7 +174,7 @@ describe('the memory for waiting requests', () => {
     expect(Math.round(budget.waitingBytes / 10_000)).toBe(16)
   })
 
-  test('takes batches only when their disk has them', () => {
+  test('is charged for batches only after they have been written to disk', () => {
     const { world, client, replica, budget } = node()
     replica.hasNoFollowers = false
     replica.behind = []
@@ -205,7 +205,7 @@ describe('the memory for waiting requests', () => {
   })
 })
 
-test('a client whose request was answered is not taken for one that leaves it incomplete', () => {
+test('a client whose request was answered is not mistaken for a client with a stalled request', () => {
   const { world, client, budget } = node(SMALL_BUDGET)
   budget.charge(150_000)
   client.send(ProduceApi, 9, produceRequest('t', batch([LARGE])))

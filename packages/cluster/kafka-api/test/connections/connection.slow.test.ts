@@ -387,7 +387,7 @@ describe('the request budget', () => {
     expect(served.size).toBe(5)
   })
 
-  test('lets no request hold up the others that does not arrive', () => {
+  test('does not let a stalled, incomplete request block other clients', () => {
     const { world, connect } = harness({ properties: { 'queued.max.request.bytes': '200000' } })
     const [silent, other] = [connect(), connect()]
     for (const { end } of [silent, other]) {
@@ -398,7 +398,7 @@ describe('the request budget', () => {
     expect(silent.end.closedByServer).toBe(true)
   })
 
-  test('costs no client its connection because another one is silent', () => {
+  test('does not disconnect any client because another client is silent', () => {
     const { world, broker, connect } = harness({ properties: { 'queued.max.request.bytes': '200000' } })
     broker.topic('t')
     const silent = connect()

@@ -109,7 +109,7 @@ describe('a fetch session', () => {
     expect(summary(reader.ask([]))).toEqual([])
   })
 
-  test('returns an error each time, and its end although the high watermark is the same', () => {
+  test('repeats an error in each response, and reports recovery although the high watermark is unchanged', () => {
     const setup = sessionHarness()
     const reader = session(setup)
     const [replica] = setup.replicas as [FakeReplica]
@@ -122,7 +122,7 @@ describe('a fetch session', () => {
     expect(summary(reader.ask([]))).toEqual([])
   })
 
-  test('returns a diverging epoch each time, and its end', () => {
+  test('repeats a diverging epoch in each response, and reports when the divergence ends', () => {
     const setup = sessionHarness()
     const reader = session(setup)
     const [replica] = setup.replicas as [FakeReplica]

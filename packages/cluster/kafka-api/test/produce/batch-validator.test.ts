@@ -297,7 +297,7 @@ function withMagic(records: Uint8Array, magic: number): Uint8Array {
   return copy
 }
 
-test('a batch that waits to be compressed anew keeps its records while that of another client is decompressed', () => {
+test("a batch awaiting recompression keeps its records while another client's batch is decompressed", () => {
   const of = harness()
   const [replica] = of.broker.topic('t')
   setTopicSetting(of, 'compression.type', 'gzip')
@@ -308,7 +308,7 @@ test('a batch that waits to be compressed anew keeps its records while that of a
   expect(new Set(letters)).toEqual(new Set(Buffer.from('ab')))
 })
 
-test('a large batch is compressed anew on another thread, and the batches of the next requests wait for it', () => {
+test('a large batch is recompressed on another thread, and the batches of later requests wait for it', () => {
   const of = harness()
   const [replica] = of.broker.topic('t')
   setTopicSetting(of, 'compression.type', 'gzip')

@@ -39,7 +39,7 @@ describe('a producer', () => {
     expect(delay).toBeLessThan(throttleTimeMs + 100)
   })
 
-  it('is answered although the smallest quota lets it wait for longer than an answer can say', () => {
+  it('is answered even if a tiny quota gives a throttle time too large for the response', () => {
     const one = node()
     one.broker.image.limit({ user: 'ANONYMOUS' }, { producer_byte_rate: 1 })
     const large = Buffer.concat([batch(['a']), new Uint8Array(4 * 1024 * 1024)])
@@ -48,7 +48,7 @@ describe('a producer', () => {
     expect(throttleTimeMs).toBe(2 ** 31 - 1)
   })
 
-  it('sends no further batches that it has already sent to the broker', () => {
+  it('has its pipelined batches held back while it is throttled', () => {
     const one = node()
     one.broker.image.limit({ clientId: 'test' }, { producer_byte_rate: 1000 })
     const client = one.connect()

@@ -88,7 +88,7 @@ describe('consumers that share a quota', () => {
     expect(Math.min(...consumers.map(({ bytes }) => bytes))).toBeGreaterThan(total / 3)
   })
 
-  it('get back what those have reserved that leave', () => {
+  it('get back the reservations of consumers that leave', () => {
     const of = node()
     const total = run(of, [new Consumer(of, 'small')], () => {
       const passing = new Consumer(of, 'small')

@@ -36,7 +36,7 @@ test('a client that was busy long ago makes room for one that is busy now', () =
   expect(ids).not.toContain('before')
 })
 
-test('users with the same client id are counted apart, and a client without an id is none of the others', () => {
+test('users with the same client id are counted separately, and a client without an id is not mistaken for the aggregate', () => {
   const table = new ClientTable()
   for (const user of ['alice', 'bob']) table.find(user, '').recordsIn++
   expect(Array.from(table.all(), ({ user, recordsIn }) => [user, recordsIn])).toStrictEqual([

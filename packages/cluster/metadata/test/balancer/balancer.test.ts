@@ -111,7 +111,7 @@ test.each<[string, (cluster: BalancedCluster) => unknown]>([
     (cluster) => [cluster.set({ 'delay.ms': '86400000', 'replace.after.ms': '3000' }), cluster.fence(4)],
   ],
   ['automatic balancing is off', (cluster) => cluster.set({ enable: 'false' })],
-])('moves are taken back when %s', (reason, cause) => {
+])('moves are cancelled when %s', (reason, cause) => {
   const cluster = joining()
   const [first, second] = cluster.made.splice(0)
   cluster.progress = null

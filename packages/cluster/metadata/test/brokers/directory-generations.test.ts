@@ -107,7 +107,7 @@ describe('a directory with a smaller generation than the last reported one', () 
     expect(cluster.partition('t').staleLeaderEpoch).toBe(0)
   })
 
-  test('leaves no doubt about a complete replica that is elected instead', () => {
+  test('does not make a complete replica suspect when that is elected instead', () => {
     const cluster = withGenerations()
     for (const id of [2, 3]) cluster.fence(id)
     again(cluster, [first, 49], [second, 49])
@@ -153,14 +153,14 @@ describe('after a change by a controller of an earlier release', () => {
     expect(cluster.partition('t').staleLeaderEpoch).toBe(0)
   })
 
-  test('its unclean election has no exceptions', () => {
+  test('its unclean election leaves no kept epochs', () => {
     const cluster = withGenerations()
     change(cluster, { leaderEpoch: 5, lostFromEpoch: 0, lostToEpoch: 5, keptEpochs: [{ from: 2, to: 4 }] })
     change(cluster, { leaderEpoch: 6, lostFromEpoch: 0, lostToEpoch: 6, leaderRecovery: 1 })
     expect(cluster.partition('t').keptEpochs).toEqual([])
   })
 
-  test('nothing is given up for an older copy that registered with it', () => {
+  test('no records are discarded for an older copy that registered with that controller', () => {
     const cluster = waiting()
     change(cluster, { elr: [] })
     cluster.heartbeat(1)

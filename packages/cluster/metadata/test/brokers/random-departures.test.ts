@@ -58,7 +58,7 @@ function* randomTopics(random: SeededRandom): Iterable<MetadataRecord> {
   }
 }
 
-test('nodes compute from the records of many leaving brokers what one atomic decision gives, also during reassignments', () => {
+test('replaying the records for many leaving brokers gives the same state as one atomic decision, even during reassignments', () => {
   const cluster = new Harness({ 'min.insync.replicas': '2' }).start(...BROKERS)
   let completedAmongRuns = 0
   for (let seed = 0; seed < SEEDS; seed++) {

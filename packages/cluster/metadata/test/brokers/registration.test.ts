@@ -132,7 +132,7 @@ describe('a cluster', () => {
     expect([loginSecret(cluster.committed), loginSecret(restarted)]).toEqual([secret, secret])
   })
 
-  test('of an older release gets the secret from its first controller of this one', () => {
+  test('created by an older release gets the secret from its first upgraded controller', () => {
     const image = createImage()
     image.apply(1, encodeBatch([{ name: 'cluster', value: { clusterId: 'old' } }]))
     expect(loginSecret(image)).toBeNull()

@@ -184,32 +184,35 @@ test.each(SEEDS)('an image, its clones and the topics that it returned are indep
   for (const { topics, model } of held) expect(textsOf(topics)).toEqual(textsOf(model))
 })
 
-test.each(SEEDS)('a snapshot in parts has the state of its beginning, and loads from any cuts (seed %i)', (seed) => {
-  const random = new SeededRandom(`${seed}`)
-  const [source, target] = [new Run(random), new Run(random)]
-  for (let step = 0; step < 20; step++) for (const run of [source, target]) run.step()
-  const { model } = source
-  const whole = Buffer.from(source.image.snapshot())
-  const parts: Uint8Array[] = []
-  for (const part of source.image.snapshotParts(1 + Math.floor(source.image.partitionCount / 10))) {
-    parts.push(part)
-    source.step()
-  }
-  expect(Buffer.concat(parts).equals(whole)).toBe(true)
+test.each(SEEDS)(
+  'a snapshot in parts has the state from when it began, and loads however it is split (seed %i)',
+  (seed) => {
+    const random = new SeededRandom(`${seed}`)
+    const [source, target] = [new Run(random), new Run(random)]
+    for (let step = 0; step < 20; step++) for (const run of [source, target]) run.step()
+    const { model } = source
+    const whole = Buffer.from(source.image.snapshot())
+    const parts: Uint8Array[] = []
+    for (const part of source.image.snapshotParts(1 + Math.floor(source.image.partitionCount / 10))) {
+      parts.push(part)
+      source.step()
+    }
+    expect(Buffer.concat(parts).equals(whole)).toBe(true)
 
-  const [loader, cutOff] = [target.image.loader(), target.image.loader()]
-  for (let at = 0; at < whole.length;) {
-    loader.push(whole.subarray(at, (at += random.below(random.below(2) === 0 ? 20 : 900))))
-    if (random.below(3) > 0) loader.step(random.below(20))
-  }
-  cutOff.push(whole.subarray(0, random.below(whole.length)))
-  expect(cutOff.step(Infinity)).toBe(false)
-  expect(() => cutOff.finish(99)).toThrow(MetadataDecodeError)
-  expectImage(target.image, target.model)
-  loader.finish(99)
-  expectImage(target.image, model)
-  expect(whole.equals(target.image.snapshot())).toBe(true)
-})
+    const [loader, cutOff] = [target.image.loader(), target.image.loader()]
+    for (let at = 0; at < whole.length;) {
+      loader.push(whole.subarray(at, (at += random.below(random.below(2) === 0 ? 20 : 900))))
+      if (random.below(3) > 0) loader.step(random.below(20))
+    }
+    cutOff.push(whole.subarray(0, random.below(whole.length)))
+    expect(cutOff.step(Infinity)).toBe(false)
+    expect(() => cutOff.finish(99)).toThrow(MetadataDecodeError)
+    expectImage(target.image, target.model)
+    loader.finish(99)
+    expectImage(target.image, model)
+    expect(whole.equals(target.image.snapshot())).toBe(true)
+  },
+)
 
 test.each(SEEDS)(
   'an iterator that is kept while the image changes gives the next current partition (seed %i)',

@@ -526,7 +526,7 @@ describe('a proposal of the leader', () => {
     expect(cluster.propose('t', [1], { partitionEpoch: 0 })).toBe(ErrorCode.INVALID_UPDATE_VERSION)
   })
 
-  test('is refused with an old leader epoch, and with a newer one belongs to another controller', () => {
+  test('is refused with an old leader epoch, and fails with NOT_CONTROLLER with a newer one', () => {
     const cluster = three()
     cluster.fence(1)
     expect(cluster.propose('t', [2], { leaderEpoch: 0 })).toBe(ErrorCode.FENCED_LEADER_EPOCH)

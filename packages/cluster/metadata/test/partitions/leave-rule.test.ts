@@ -108,7 +108,7 @@ describe('rule 1', () => {
   })
 })
 
-test('the shortcut of changeOf gives what the whole decision gives', () => {
+test('the fast path of buildPartitionChange gives the same result as the general path', () => {
   const random = new SeededRandom('shortcut')
   const some = (percent: number): readonly number[] => [1, 2, 3].filter(() => random.below(100) < percent)
   const rarely = <T>(value: T): T | object => (random.below(8) === 0 ? value : {})

@@ -136,7 +136,7 @@ describe('the metadata level', () => {
     ['was created by a release with restore points', SETTINGS.slice(0, 1), true],
     ['has a bucket', [{ name: 'tierOwner', value: { owner: ID, location: 's3://a', claim: null } }], true],
     ['is finalized', [FINALIZATION], true],
-  ])('never ends a rollback by itself in a large cluster that %s', (_, records, splits) => {
+  ])('never rules out a rollback on its own in a large cluster that %s', (_, records, splits) => {
     using _limits = overrideLimits({ undividedPartitions: 1 })
     const cluster = new Harness().start(1)
     cluster.commit([rowRecord('backupDefault', '', null), ...records])

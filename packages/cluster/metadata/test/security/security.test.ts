@@ -124,7 +124,7 @@ describe('SCRAM credentials', () => {
     expect(harness.committed.scramCredential('ann', 'SCRAM-SHA-256')).toEqual(CREDENTIAL)
   })
 
-  test('are remembered when the last one of a user is removed, for ever if it is a super user', () => {
+  test("leave a marker when a user's last credential is removed, permanently for a super user", () => {
     const harness = new Harness({
       'authorizer.class.name': 'StandardAuthorizer',
       'super.users': 'User:root;User:admin',
@@ -142,7 +142,7 @@ describe('SCRAM credentials', () => {
     expect(removed('admin', 'ann', 'program-0', 'program-999')).toEqual(['admin', 'program-0', 'program-999'])
   })
 
-  test('are remembered from the last removal on, if a user was removed before', () => {
+  test('refresh the removal marker of a user who is removed again', () => {
     const harness = new Harness()
     const removeAgain = (user: string): void => {
       change(harness, [user, CREDENTIAL, 256])
@@ -156,7 +156,7 @@ describe('SCRAM credentials', () => {
     expect(users.filter((user) => wasRemoved(harness.committed, user))).toEqual(['ann', 'bob', 'program-1'])
   })
 
-  test('are remembered of no more users when many are removed at once', () => {
+  test('leave a bounded number of markers when many users are removed at once', () => {
     const harness = new Harness()
     const users = Array.from({ length: 1001 }, (_, at) => `program-${at}`)
     for (const credential of [CREDENTIAL, null])

@@ -31,7 +31,7 @@ function expectAll(entries: readonly DirEntry[]): void {
 }
 
 describe('the listing of a large directory', () => {
-  it('makes no call of the thread pool for its entries', async () => {
+  it('does not use the thread pool for each entry', async () => {
     const stat = vi.spyOn(fs, 'stat')
     expectAll(await list())
     expect(stat.mock.calls.length).toBe(0)

@@ -29,7 +29,7 @@ describe.each(Object.values(SYSTEMS))('NodeDisk with the calls of $name', (syste
     diskContract(async () => ({ ...env, ...machine(system) })),
   )
 
-  test('answers a durable write or a sync only when a power cut would leave it', async () => {
+  test('completes a durable write or a sync only once the data would survive a power loss', async () => {
     const { disk, durable, root } = machine(system)
     await write(disk.openBlocking(`${root}/journal`, 'overwrite'), 'record')
     writeFileSync(`${root}/left`, 'by a killed process')
@@ -46,7 +46,7 @@ describe.each(Object.values(SYSTEMS))('NodeDisk with the calls of $name', (syste
 })
 
 test.each([SYSTEMS.macos, SYSTEMS.windows])(
-  'a durable write on $name fails with its sync, and so do later ones',
+  'a durable write on $name fails if its sync fails, and so do later writes',
   async (system) => {
     let fails = true
     const { disk, root } = machine(system, (calls) => ({
@@ -65,12 +65,12 @@ test('a durable write on Linux is one call', async () => {
 })
 
 describe('NodeDisk on Windows', () => {
-  test('goes on where the file system has no sync of directories', async () => {
+  test('keeps working if the file system cannot sync directories', async () => {
     const { disk, root } = machine(SYSTEMS.windows, () => ({ fsync: failing('EPERM') }))
     await expect(awaitCall<void>(env, (done) => disk.syncDir(root, done))).resolves.toBeUndefined()
   })
 
-  test('reads a file that it may not write, and does not claim to have synced it', async () => {
+  test('reads a read-only file, and does not claim to have synced it', async () => {
     const { disk, root } = machine(SYSTEMS.windows, (calls) => ({
       openSync(path, flags, mode) {
         if (flags !== 0) throw Object.assign(new Error('read-only'), { code: 'EPERM' })

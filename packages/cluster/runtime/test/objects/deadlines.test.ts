@@ -22,7 +22,7 @@ function timedStore() {
   }
 }
 
-test('the deadline of an upload pauses for its source, and then cancels the call with EAGAIN', () => {
+test("an upload's deadline is paused while it waits for its source, and cancels the call with EAGAIN when it expires", () => {
   const { inner, running, store, done } = timedStore()
   const [cancel, source] = [vi.fn<() => void>(), vi.fn<ObjectSource>()]
   const upload = vi.spyOn(inner, 'upload').mockReturnValue({ cancel })

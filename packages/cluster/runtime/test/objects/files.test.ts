@@ -41,7 +41,7 @@ test('a write syncs its file before it is visible, and then every directory', as
   expect(synced).toEqual(['file false', `${join('a', 'b')} true`, 'a true', ' true'])
 })
 
-test.for(['nothing', 'a mount point'])('every call is EOTHER while an unmount leaves %s', async (left) => {
+test.for(['nothing', 'a mount point'])('every call fails with EOTHER after an unmount leaves %s', async (left) => {
   await put('a/b')
   fs.renameSync(root, `${root}.away`)
   if (left !== 'nothing') fs.mkdirSync(root)
@@ -63,7 +63,7 @@ test('a directory that never existed is not created', async () => {
   expect([await put('a'), await get('a'), fs.existsSync(root)]).toEqual(['EOTHER', 'EOTHER', false])
 })
 
-test('a write succeeds if a removal takes its empty directory away, and no directory remains', async () => {
+test('a write succeeds even if a concurrent delete removes its empty directory, and no directory is left behind', async () => {
   const { open } = fs.promises
   vi.spyOn(fs.promises, 'open').mockImplementationOnce((...args) => remove('a/b/other').then(() => open(...args)))
   expect([await put('a/b/c'), await get('a/b/c'), await remove('a/b/c')]).toEqual(['ok', 'ok', 'ok'])
@@ -102,7 +102,7 @@ test('only an old upload is aborted, and it cannot succeed after that', async ()
   expect([await uploaded, fs.readdirSync(root)]).toEqual(['EOTHER', ['.millrace']])
 })
 
-test('a file system that hangs gets two threads, however many calls are cancelled', async () => {
+test('a hung file system blocks at most two threads, however many calls are cancelled', async () => {
   const { promise, resolve } = Promise.withResolvers<fs.Stats>()
   const stat = vi.spyOn(fs.promises, 'stat').mockReturnValue(promise)
   for (let round = 0; round < 20; round++) {
@@ -126,7 +126,7 @@ test('a failed sync of a directory is not reported as a damaged object', async (
   expect([await put('a'), await remove('a')]).toEqual(['EAGAIN', 'EAGAIN'])
 })
 
-test("a source's error is kept, also if its path begins like that of the store", async () => {
+test("an error from the upload source is passed on unchanged, even if its path starts like the store's", async () => {
   const error = new IoError('ENOENT', join(`${root}-logs`, 'segment'), 'no such file')
   await expect(called((done) => store.upload('a', (supply) => supply(error, null), done))).rejects.toBe(error)
 })

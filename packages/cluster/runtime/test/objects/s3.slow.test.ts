@@ -140,7 +140,7 @@ test('a completion whose response was lost succeeds when it is retried', async (
   expect([await outcome(upload), attempts]).toEqual(['ok', 2])
 })
 
-test('an aborted upload fails, also if an older object has its key and size', async () => {
+test('an aborted upload fails, even if an older object has the same key and size', async () => {
   await called(upload)
   server.intercept = (method) => {
     if (method === 'POST') server.uploads.clear()
@@ -149,7 +149,7 @@ test('an aborted upload fails, also if an older object has its key and size', as
   await expect(called(upload)).rejects.toThrow('NoSuchUpload')
 })
 
-test('an object of one part takes one request', async () => {
+test('a single-part object is uploaded in one request', async () => {
   server.intercept = vi.fn<() => null>(() => null)
   await called((done) => store.upload('a', repeated(MIB, 8), done))
   expect(server.intercept).toHaveBeenCalledTimes(1)
@@ -186,7 +186,7 @@ test.for([0, 2, -2])('only old uploads below the prefix are aborted, with a cloc
   expect([...server.uploads.keys()]).toEqual(['p/b/old'])
 })
 
-test('aborting uploads succeeds if the service cannot list them, but not without the permission', async () => {
+test('aborting uploads succeeds if the service cannot list them, but fails if permission is denied', async () => {
   expect(await answered('uploads', failure(501, 'NotImplemented'))).toBe('ok')
   expect(await answered('uploads', failure(405, 'MethodNotAllowed'))).toBe('ok')
   expect(await answered('uploads', failure(403, 'AccessDenied'))).toBe('EACCES')
@@ -274,7 +274,7 @@ test('a failed import is reported and retried', async () => {
   expect(await outcome(REQUESTS.put[1])).toBe('ok')
 })
 
-test('errors do not have the session token', async () => {
+test('errors do not contain the session token', async () => {
   vi.stubEnv('AWS_SESSION_TOKEN', 'hunter2')
   server.replace = () =>
     failure(403, 'SignatureDoesNotMatch', '<CanonicalRequest>hunter2</CanonicalRequest><Token-0>hunter2</Token-0>')

@@ -28,7 +28,7 @@ test.for([
   ['https://key:hunter2@localhost', 'unknown scheme'],
   ['file://key:hunter2@localhost/a', 'absolute directory'],
   ['file:///a?region=b', 'takes none'],
-] as const)('%s is refused without repeating a secret', async ([url, problem]) => {
+] as const)('%s is rejected without revealing a secret', async ([url, problem]) => {
   const text = await Promise.resolve(url).then(openObjectStore).catch(inspect)
   expect(text).toContain('CONFIG_INVALID')
   expect(text).toContain(problem)
@@ -36,7 +36,7 @@ test.for([
 })
 
 test.for(['AWS_ENDPOINT_URL', 'AWS_ENDPOINT_URL_S3', 'AWS_REGION', 'AWS_DEFAULT_REGION'])(
-  'an invalid %s is named',
+  'the error names an invalid %s',
   (name) => {
     expect(() => s3Location('s3://b', { [name]: 'localhost:9000' })).toThrow(name)
   },

@@ -16,8 +16,8 @@ function readAll(chunks: readonly Buffer[]): string[] {
 
 const hex = (digits: string): Buffer => Buffer.from(digits.replaceAll(' ', ''), 'hex')
 
-describe('the reader of messages', () => {
-  test('finds the same messages wherever two cuts divide the bytes', () => {
+describe('MessageReader', () => {
+  test('finds the same messages however the bytes are split into three chunks', () => {
     const bytes = hex('0000000003 a1a2a3 0000000000 0000000001 00 0000000006 010000000002 0000000000')
     for (let first = 0; first <= bytes.length; first++)
       for (let second = first; second <= bytes.length; second++) {
@@ -61,7 +61,7 @@ describe('the reader of messages', () => {
   })
 })
 
-describe('the queue of frames', () => {
+describe('FrameQueue', () => {
   /** Creates a queue whose gRPC call and HTTP/2 stream consume a frame only when the test calls `writeOne`. */
   function slowQueue() {
     const sent: string[] = []
@@ -99,20 +99,23 @@ describe('the queue of frames', () => {
     expect([sent.at(-1), queue.queuedBytes]).toEqual(['drained', 0])
   })
 
-  test.each(['written', 'pending', 'failed', 'destroyed'])('reuses only a written message: %s', (outcome) => {
-    const send = () => {
-      const writes: { bytes: Buffer; done: (error: Error | null) => void }[] = []
-      const stream = new Writable({ write: (bytes: Buffer, _encoding, done) => void writes.push({ bytes, done }) })
-      const { queue } = slowQueue()
-      queue.useStream(stream.on('error', () => {}))
-      queue.send(new Uint8Array(100_000))
-      return { stream, ...writes[0] }
-    }
-    const first = send()
-    if (outcome === 'destroyed') first.stream.destroy()
-    if (outcome !== 'pending') first.done?.(outcome === 'failed' ? new Error('cancelled') : null)
-    expect(send().bytes?.buffer === first.bytes?.buffer).toBe(outcome === 'written')
-  })
+  test.each(['written', 'pending', 'failed', 'destroyed'])(
+    "reuses a message's buffer only after a successful write: %s",
+    (outcome) => {
+      const send = () => {
+        const writes: { bytes: Buffer; done: (error: Error | null) => void }[] = []
+        const stream = new Writable({ write: (bytes: Buffer, _encoding, done) => void writes.push({ bytes, done }) })
+        const { queue } = slowQueue()
+        queue.useStream(stream.on('error', () => {}))
+        queue.send(new Uint8Array(100_000))
+        return { stream, ...writes[0] }
+      }
+      const first = send()
+      if (outcome === 'destroyed') first.stream.destroy()
+      if (outcome !== 'pending') first.done?.(outcome === 'failed' ? new Error('cancelled') : null)
+      expect(send().bytes?.buffer === first.bytes?.buffer).toBe(outcome === 'written')
+    },
+  )
 
   test('writes nothing to an HTTP/2 stream that has ended', () => {
     const { queue, stream } = slowQueue()

@@ -143,11 +143,11 @@ async function answerWithGrpc(way: typeof PLAIN): Promise<string[]> {
 }
 
 describe.each([PLAIN, SECURE])('$name', (way) => {
-  test('a client of grpc-js and a node understand each other', async () => {
+  test('a grpc-js client interoperates with a node', async () => {
     expect(await callWithGrpc(way)).toEqual(digits([HELLO, ...FRAMES]))
   })
 
-  test('a node and a server of grpc-js understand each other', async () => {
+  test('a node interoperates with a grpc-js server', async () => {
     expect(await answerWithGrpc(way)).toEqual(digits([...FRAMES, ...FRAMES]))
   })
 })
@@ -167,7 +167,7 @@ test('messages go through grpc-js when HTTP/2 streams are read in an unexpected 
   expect(await answerWithGrpc(PLAIN)).toEqual(digits([...FRAMES, ...FRAMES]))
 })
 
-test('a frame of the control lane does not keep the memory of those that arrived with it', async () => {
+test('a control lane frame does not retain the read buffer that it arrived in', async () => {
   const { port, far } = await echoingNode(new GrpcPeers())
   const near = new Recorder()
   const stream = new GrpcPeers().open({ host: '127.0.0.1', port }, 'control', HELLO, near)
@@ -214,7 +214,7 @@ describe('a node that accepts a stream', () => {
   test.each([
     ['the stream is reset', (stream: Http2Stream) => stream.destroy(new Error('reset'))],
     ['the connection ends', (stream: Http2Stream) => stream.session?.destroy()],
-  ])('sees it broken, without the incomplete frame, when %s', async (_what, end) => {
+  ])('reports it as broken and drops the incomplete frame when %s', async (_what, end) => {
     const { far, stream } = await request()
     end(stream)
     expect(await far.ended()).toMatch(/^broken/)
@@ -264,7 +264,7 @@ describe('a node that opens a stream', () => {
     expect(digits(near.frames)).toEqual(['aa', 'bb'.repeat(9)])
   })
 
-  test('goes on after a GOAWAY that lets the stream finish', async () => {
+  test('continues after a GOAWAY that lets the stream finish', async () => {
     const { near, stream } = await opened()
     stream.session?.goaway(constants.NGHTTP2_NO_ERROR, stream.id)
     await new Promise((answered) => stream.session?.ping(answered))
@@ -276,7 +276,7 @@ describe('a node that opens a stream', () => {
     ['the stream is reset', (stream: Http2Stream) => stream.destroy(new Error('reset'))],
     ['a GOAWAY has an error', (stream: Http2Stream) => stream.session?.goaway(constants.NGHTTP2_PROTOCOL_ERROR)],
     ['the connection ends', (stream: Http2Stream) => stream.session?.destroy()],
-  ])('sees it broken, without the incomplete frame, when %s', async (_what, end) => {
+  ])('reports it as broken and drops the incomplete frame when %s', async (_what, end) => {
     const { near, stream } = await opened()
     end(stream)
     expect(await near.ended()).toMatch(/^broken/)

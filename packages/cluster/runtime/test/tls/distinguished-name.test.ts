@@ -10,7 +10,7 @@ test('the subject of a certificate is written as Java writes it', () => {
   expect(formatSubject(certificate)).toBe(java)
 })
 
-test('a subject is also read in an encoding that only OpenSSL accepts, so that no client can end the node with one', () => {
+test('a subject in an encoding that only OpenSSL accepts is parsed, so that a client cannot crash the node with it', () => {
   const { raw } = new X509Certificate(createCa({ name: 'node-1' }).certificate)
   const name = readSubjectName(raw)
   const at = raw.lastIndexOf(name.raw)

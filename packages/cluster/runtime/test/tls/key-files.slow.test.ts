@@ -89,7 +89,7 @@ test('the trusted certificates are read from a PEM file, a .cer file of Windows,
   }
 })
 
-describe('the start is refused with the name of the setting', () => {
+describe('startup fails with an error that names the setting', () => {
   const pem = store('keystore', 'PEM', node.path)
   test.each([
     [
@@ -139,14 +139,14 @@ describe('the start is refused with the name of the setting', () => {
     expect(String(failure)).not.toMatch(/secret|BEGIN/)
   })
 
-  test('also for a cipher suite that does not exist', async () => {
+  test('for an unknown cipher suite', async () => {
     const cipherSuites = { key: 'ssl.cipher.suites', value: 'TLS_AES_256_GCM_SHA384,TLS_RSA_WITH_RC4_128_MD5' }
     const read = readKeyMaterial(tlsSettings(pem, null, { cipherSuites }))
     await expect(read).rejects.toThrow('ssl.cipher.suites: there is no cipher suite TLS_RSA_WITH_RC4_128_MD5')
   })
 })
 
-test('the names of cipher suites are those of Kafka', async () => {
+test("cipher suites use Kafka's names", async () => {
   const value =
     'TLS_AES_256_GCM_SHA384,TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256,TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256,TLS_ECDHE_RSA_WITH_AES_256_CBC_SHA384'
   const settings = tlsSettings(store('keystore', 'PEM', node.path), null, {

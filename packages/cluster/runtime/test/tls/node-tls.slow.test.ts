@@ -146,7 +146,7 @@ describe('a listener with TLS', () => {
     return state
   }
 
-  test('knows the subject of the certificate that a client shows', async () => {
+  test("exposes the subject of a client's certificate", async () => {
     await listen(settingsOf(node))
     expect(await greet({ cert: alice.certificate, key: alice.key })).toBe('node')
     expect(accepted[0]?.certificateSubject).toBe('CN=alice,O=Example')
@@ -193,7 +193,7 @@ describe('a listener with TLS', () => {
     expect(await greet()).toBe('node')
   })
 
-  test('reports a connection before its handshake, and its end when this takes too long', async () => {
+  test('reports a connection before its handshake, and closes it if the handshake times out', async () => {
     await listen(settingsOf(node), { handshakeTimeoutMs: 50 })
     const silent = await connectSilently()
     await untilReal(() => silent.isClosed && seen[0]?.end !== null, 'the end')
@@ -203,7 +203,7 @@ describe('a listener with TLS', () => {
     ])
   })
 
-  test('forgets a program that only checks whether the port is open, and writes nothing into the log', async () => {
+  test('forgets a port probe without logging it', async () => {
     await listen(settingsOf(node))
     await connectSilently()
     for (const socket of extra) socket.destroy()
@@ -244,7 +244,7 @@ describe('a listener with TLS', () => {
     expect([accepted, seen.map(({ end }) => end)]).toEqual([[], ['closed by this side']])
   })
 
-  test('closes the slowest of too many unfinished handshakes for a new connection', async () => {
+  test('evicts the slowest handshake for a new connection when too many are pending', async () => {
     await listen(settingsOf(node, { clientAuth: 'none' }), { maxHandshakes: 2, slowHandshakeMs: 0 })
     const first = await connectSilently()
     const second = await connectSilently()
@@ -306,7 +306,7 @@ describe('a listener with TLS', () => {
   })
 })
 
-describe('the port for nodes', () => {
+describe('the peer port', () => {
   /** Accepts any certificate as a node's, which lets a test impersonate a node. */
   const everybody: NodeCertificates = { ...nodes, isNode: () => true }
 
@@ -338,7 +338,7 @@ describe('the port for nodes', () => {
     expect(log.lines.at(-1)?.fields['reason']).toContain('CN=alice,O=Example, which is not in peer.principals')
   })
 
-  test('is not opened by a node whose own certificate is that of a client', async () => {
+  test('cannot be opened with a client certificate', async () => {
     await expect(tls().peers(settingsOf(alice), nodes)).rejects.toMatchObject({
       code: 'CONFIG_INVALID',
       fix: expect.stringContaining('Add User:CN=alice,O=Example to peer.principals'),
@@ -349,7 +349,7 @@ describe('the port for nodes', () => {
     ['of another CA', unknown, /certificate/],
     ['for another host', elsewhere, /altnames/],
     ['of a client', alice, /not a node/],
-  ])('is not used by a node if its certificate is %s', async (_what, certificate, reason) => {
+  ])('is rejected by a connecting node if it presents a certificate %s', async (_what, certificate, reason) => {
     await listen(certificate)
     expect(await open(await tls().peers(settingsOf(node), nodes))).toMatch(reason)
   })

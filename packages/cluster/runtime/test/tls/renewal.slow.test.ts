@@ -76,7 +76,7 @@ describe.each([
   })
 })
 
-describe('the port for nodes keeps its certificate when the new one', () => {
+describe('the peer port keeps its certificate when the new one', () => {
   test.each([
     ['is that of a client', () => pem(issue({ name: 'alice' })), /CN=alice, which is not in peer.principals/],
     ['comes from a CA that nodes do not trust', () => pem(issue({}, stranger)), /other nodes would reject it/],
@@ -104,7 +104,7 @@ test('a certificate of a new CA is used as soon as this CA is trusted', async ()
   expect(renewed.isOld()).toBe(false)
 })
 
-test('a certificate that is not valid yet is used when it is, without another change of the file', async () => {
+test('a certificate that is not valid yet is loaded once it becomes valid, without another file change', async () => {
   using renewed = await replace(pem(issue({ from: new Date(Date.now() + HOUR_MS + 3000) })), nodes)
   await renewed.event(/keeps its certificate/)
   await renewed.event(/uses the new certificate/)
@@ -120,7 +120,7 @@ test('a certificate that was refused because the clock was wrong is used later, 
   expect(renewed.isOld()).toBe(false)
 })
 
-test('the end of a certificate is announced every day, also if the clock was wrong at the start', async () => {
+test('an expiring certificate is reported every day, even if the clock was wrong at startup', async () => {
   const path = join(directory, 'ends.pem')
   writeFileSync(path, pem(issue({ days: 10 })))
   const log = new MemoryLogger()
@@ -136,7 +136,7 @@ test('the end of a certificate is announced every day, also if the clock was wro
   expect(log.lines.at(-1)?.event).toMatch(/expires in \d+ days/)
 })
 
-test('a certificate may lose some of its hosts, and a file that was written in two steps counts when it is complete', async () => {
+test('a new certificate may drop some hosts, and a file written in two steps is loaded once complete', async () => {
   const next = pem(issue({ hosts: ['127.0.0.1'] }))
   using renewed = await replace(next.slice(0, -100), nodes)
   await renewed.event(/keeps its certificate/)

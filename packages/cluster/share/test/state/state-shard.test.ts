@@ -87,7 +87,7 @@ test('records of other types are ignored', () => {
   expect(decodeSnapshotRecord(Uint8Array.of(0, 1, 9), Uint8Array.of(9))).toBeNull()
 })
 
-test('a leader that has read the state fences earlier ones, also on the next coordinator', () => {
+test('a leader that has read the state fences earlier leaders, even after a coordinator failover', () => {
   const harness = new Harness()
   harness.run('create')
   const { stateEpoch } = harness.run('read', { leaderEpoch: 5 })
@@ -103,7 +103,7 @@ test('every read and write goes through the log, even if it changes nothing', ()
   expect(harness.log).toHaveLength(5)
 })
 
-test('the state of a deleted topic is removed, also if the topic was deleted while it had no coordinator', () => {
+test('the state of a deleted topic is removed, even if the topic was deleted while there was no coordinator', () => {
   for (const notice of [(each: Harness) => each.shard.removeDeletedTopics(), (each: Harness) => each.failOver()]) {
     const harness = new Harness()
     harness.run('create')

@@ -76,7 +76,7 @@ const BUGS: Readonly<Record<string, () => void>> = {
     ),
 }
 
-describe('the random life of a compacted log finds', () => {
+describe('the random compaction scenario detects', () => {
   it.each(Object.keys(BUGS))('%s', (bug) => {
     BUGS[bug]?.()
     expect(isFound(MAX_SEEDS, (seed) => new CompactionLife(seed).run(120))).toBe(true)

@@ -59,7 +59,7 @@ describe('compaction', () => {
     expect(files.length).toBe(of.log.inspection.segments.length)
   })
 
-  it('counts what it did, and reports since when a log waits', () => {
+  it('counts its work, and reports how long a log has been waiting', () => {
     const of = setup()
     fill(of, 200, 5)
     commitAndCheckpoint(of, of.log)
@@ -76,7 +76,7 @@ describe('compaction', () => {
     expect(compaction.lastPassMs).toBeGreaterThanOrEqual(beganMs)
   })
 
-  it('changes the result of all reads, also for records in the tail cache', () => {
+  it('is visible to all reads, even of records in the tail cache', () => {
     const of = setup({}, 1 << 20)
     append(of, [{ key: 'gone', value: 'secret' }])
     fill(of, 60, 5)
@@ -123,27 +123,30 @@ describe('compaction', () => {
     }
   })
 
-  it.each(['doubted', 'unnoticed'])('keeps a tombstone that was first compacted while a late clock was %s', (how) => {
-    const day = 86_400_000
-    const of = setup({ deleteRetentionMs: day })
-    const lateMs = of.world.clock.wallMs()
-    append(of, [{ key: 'gone', value: null }])
-    const kept = [0, 30, 30.5, 32].map((days) => {
-      const isCertain = how === 'unnoticed' || days > 0
-      const correctTimestamp = (ms: number): number => (how === 'unnoticed' && ms === lateMs ? ms + 30 * day : ms)
-      fill(of, 100, 2)
-      commitAndCheckpoint(of, of.log)
-      compact(of, {
-        ...UNLIMITED,
-        nowMs: () => lateMs + days * day,
-        tombstoneClock: () => ({ isCertain, correctTimestamp }),
+  it.each(['doubted', 'unnoticed'])(
+    'keeps a tombstone that was first compacted while the clock was behind (%s)',
+    (how) => {
+      const day = 86_400_000
+      const of = setup({ deleteRetentionMs: day })
+      const lateMs = of.world.clock.wallMs()
+      append(of, [{ key: 'gone', value: null }])
+      const kept = [0, 30, 30.5, 32].map((days) => {
+        const isCertain = how === 'unnoticed' || days > 0
+        const correctTimestamp = (ms: number): number => (how === 'unnoticed' && ms === lateMs ? ms + 30 * day : ms)
+        fill(of, 100, 2)
+        commitAndCheckpoint(of, of.log)
+        compact(of, {
+          ...UNLIMITED,
+          nowMs: () => lateMs + days * day,
+          tombstoneClock: () => ({ isCertain, correctTimestamp }),
+        })
+        return recordsOf(all(of)).some(({ key }) => key === 'gone')
       })
-      return recordsOf(all(of)).some(({ key }) => key === 'gone')
-    })
-    expect(kept).toEqual([true, true, true, false])
-  })
+      expect(kept).toEqual([true, true, true, false])
+    },
+  )
 
-  it('takes a record for old, and removes a tombstone, only by the time that it is given', () => {
+  it('judges the age of records and tombstones only by the clock that it is given', () => {
     const day = 86_400_000
     const of = setup({ minCompactionLagMs: day, deleteRetentionMs: day })
     const began = of.world.clock.wallMs()
@@ -183,18 +186,21 @@ describe('compaction', () => {
     expect(recordsOf(all(of)).length).toBeLessThan(40)
   })
 
-  it.each([0, 30_000])('keeps the maximum lag after a record dated in the future, with a minimum of %i', (minLag) => {
-    const of = setup({ segmentBytes: 1 << 20, minCompactionLagMs: minLag, maxCompactionLagMs: 120_000 })
-    const { clock } = of.world
-    append(of, [{ key: 'future', value: 'v', timestamp: clock.wallMs() + 86_400_000 }])
-    for (const value of ['old', 'new']) append(of, [{ key: 'user', value, timestamp: clock.wallMs() }])
-    for (const endMs = clock.wallMs() + 300_000; clock.wallMs() < endMs;) {
-      append(of, [{ key: 'other', value: 'v', timestamp: clock.wallMs() }])
-      commitAndCheckpoint(of, of.log)
-      compact(of)
-    }
-    expect(recordsOf(all(of)).filter(({ key }) => key === 'user')).toMatchObject([{ value: 'new' }])
-  })
+  it.each([0, 30_000])(
+    'enforces the maximum lag despite a record dated in the future, with a minimum lag of %i',
+    (minLag) => {
+      const of = setup({ segmentBytes: 1 << 20, minCompactionLagMs: minLag, maxCompactionLagMs: 120_000 })
+      const { clock } = of.world
+      append(of, [{ key: 'future', value: 'v', timestamp: clock.wallMs() + 86_400_000 }])
+      for (const value of ['old', 'new']) append(of, [{ key: 'user', value, timestamp: clock.wallMs() }])
+      for (const endMs = clock.wallMs() + 300_000; clock.wallMs() < endMs;) {
+        append(of, [{ key: 'other', value: 'v', timestamp: clock.wallMs() }])
+        commitAndCheckpoint(of, of.log)
+        compact(of)
+      }
+      expect(recordsOf(all(of)).filter(({ key }) => key === 'user')).toMatchObject([{ value: 'new' }])
+    },
+  )
 
   it.each(['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const)('rewrites batches of codec %s', (codec) => {
     const of = setup()
@@ -264,7 +270,7 @@ describe('compaction', () => {
     expect(after.filter(({ offset }) => offset < active).length).toBeLessThanOrEqual(60)
   })
 
-  it('keeps to the limit of bytes per second', () => {
+  it('respects the rate limit', () => {
     const of = setup()
     fill(of, 400, 100)
     commitAndCheckpoint(of, of.log)
@@ -292,7 +298,7 @@ describe('compaction', () => {
     expect(of.log.epochEnd(0)).toEqual({ epoch: 0, endOffset: 9 })
   })
 
-  it('keeps where leader epochs begin', () => {
+  it('preserves the start offsets of leader epochs', () => {
     const of = setup()
     for (let epoch = 0; epoch < 20; epoch++) fill(of, 7, 1, { epoch })
     commitAndCheckpoint(of, of.log)
@@ -306,7 +312,7 @@ describe('compaction', () => {
     for (let epoch = 0; epoch < 19; epoch++) expect(log.epochEnd(epoch)?.endOffset).toBe((epoch + 1) * 7)
   })
 
-  it('keeps the header of the last batch of a producer that is remembered', () => {
+  it("keeps the header of a known producer's last batch", () => {
     const of = setup()
     const events = { durable: () => {}, failed: () => {}, lastBatchOf: (id: number) => (id === 7 ? 1 : null) }
     of.log.attach(events)
@@ -322,7 +328,7 @@ describe('compaction', () => {
     expect(baseSequence(headers[0]!, 0)).toBe(1)
   })
 
-  it('keeps the last header of a producer below the high watermark while a truncation may remove the last one', () => {
+  it("keeps the header of a producer's last committed batch while a later batch can still be truncated", () => {
     const of = setup()
     const events = { durable: () => {}, failed: () => {}, lastBatchOf: () => of.log.endOffset - 1 }
     of.log.attach(events)
@@ -365,7 +371,7 @@ describe('compaction', () => {
     }
   })
 
-  it('lets a search not find a record without a timestamp by that of a removed one', () => {
+  it('does not let a search match a record without a timestamp through the timestamp of a removed record', () => {
     const of = setup()
     append(
       of,
@@ -396,7 +402,7 @@ describe('compaction', () => {
     expect(recordsOf(readAll(again.world, again.log))).toEqual(before)
   })
 
-  it('continues after a restart where it was', () => {
+  it('resumes where it left off after a restart', () => {
     const of = setup({ minCleanableDirtyRatio: 0.3 })
     fill(of, 200, 5)
     commitAndCheckpoint(of, of.log)
@@ -414,7 +420,7 @@ describe('compaction', () => {
     ['append', 'ENOSPC'],
     ['open', 'EMFILE'],
     ['sync', 'EIO'],
-  ] as const)('is tried again after a failed %s (%s), and the log is as it was', (operation, code) => {
+  ] as const)('leaves the log unchanged after a failed %s (%s), and is retried', (operation, code) => {
     const of = setup()
     fill(of, 100, 5)
     commitAndCheckpoint(of, of.log)
@@ -442,7 +448,7 @@ describe('compaction', () => {
     ['restart', 530, ({ log }: Setup): void => log.truncateFullyAt(500)],
     ['deleted records', 130, ({ log }: Setup): void => log.advanceLogStart(60)],
     ['a clean stop', 100, null],
-  ] as const)('is given up at any moment for %s', (_, end, change) => {
+  ] as const)('can be cancelled at any moment by %s', (_, end, change) => {
     for (let steps = 0; steps < 300; steps += 13) {
       const of = setup()
       fill(of, 100, 5)

@@ -39,7 +39,7 @@ describe('a crash at any step of a pass', () => {
     ['worst', false],
     ['process', false],
     ['process', true],
-  ] as const)('(%s, journaled: %s) leaves a log that a start makes whole', (how, journaled) => {
+  ] as const)('(%s, journaled: %s) leaves a log that startup recovers completely', (how, journaled) => {
     const whole = made(journaled)
     const wanted = latestOf(recordsOf(readAll(whole.world, whole.log)))
     let finished = false

@@ -87,7 +87,7 @@ describe('a deleted key stays deleted', () => {
 
 describe('tombstones', () => {
   it.each([LONG_MAX, 2 ** 62, 2 ** 53, 2 ** 52])(
-    'stay readable and for ever with delete.retention.ms=%d',
+    'stay readable and are kept forever with delete.retention.ms=%d',
     (deleteRetentionMs) => {
       const of = setup({ deleteRetentionMs })
       write(of, { key: 'first', value: 'v' }, { key: 'second', value: 'v' })
@@ -103,7 +103,7 @@ describe('tombstones', () => {
     },
   )
 
-  it('go after the shorter time when the setting is lowered', () => {
+  it('are removed sooner when the setting is lowered', () => {
     const of = setup({ deleteRetentionMs: LONG_MAX })
     write(of, { key: 'first', value: null })
     compactAll(of)
@@ -112,7 +112,7 @@ describe('tombstones', () => {
     expect(recordsOf(readAll(of.world, of.log))[0]).toMatchObject({ key: 'other' })
   })
 
-  it('without timestamps stay for the same time when another record of their batch goes', () => {
+  it('without timestamps keep their delete horizon when another record of their batch is removed', () => {
     const of = setup({ deleteRetentionMs: HOUR_MS })
     const timestamp = -1
     write(of, { key: 'first', value: null, timestamp }, { key: 'second', value: 'v', timestamp })

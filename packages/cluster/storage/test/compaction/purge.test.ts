@@ -55,8 +55,8 @@ class Purged extends Reports {
   }
 }
 
-describe('a log is purged', () => {
-  it('up to the last tombstone that was removed, and not by the removal of values', () => {
+describe('the purge mark of a log', () => {
+  it('follows the last removed tombstone, and is not raised by removing values', () => {
     const of = new Purged()
     of.write('user', 'v')
     of.write('user', null)
@@ -64,7 +64,7 @@ describe('a log is purged', () => {
     expect([of.purges, of.log.purgedEnd, of.reopened().purgedEnd]).toEqual([[2], 2, 2])
   })
 
-  it('only below the limit of its owner, which holds for transaction markers, too', () => {
+  it("stays below the owner's limit, which also protects transaction markers", () => {
     const of = new Purged()
     of.limit = 1
     for (let i = 0; i < 3; i++) of.commit()
@@ -77,7 +77,7 @@ describe('a log is purged', () => {
     expect(of.purges).toEqual([1, 4])
   })
 
-  it('as far as the log that it is copied from, but not in epochs of its own', () => {
+  it("is adopted from the source log, but does not cover the log's own later epochs", () => {
     const of = new Purged()
     const { log, opened } = of
     opened.world.awaitCall<void>((done) => log.adoptPurge({ epoch: 0, endOffset: 5 }, done))
@@ -88,7 +88,7 @@ describe('a log is purged', () => {
     expect([log.purgedEnd, of.reopened().purgedEnd]).toEqual([3, 3])
   })
 
-  it('as far as it is compacted, if an earlier release has left no mark', () => {
+  it('covers the compacted part if an older release left no mark', () => {
     const of = new Purged()
     of.compactTwice()
     commitAndCheckpoint(of.opened, of.log)
@@ -97,7 +97,7 @@ describe('a log is purged', () => {
     expect(log.purgedEnd).toBe(log.inspection.cleanedEnd)
   })
 
-  it('as far as it is committed, if its mark is damaged', () => {
+  it('covers all committed records if its file is damaged', () => {
     const of = new Purged()
     of.compactTwice()
     expect(of.reopened(() => of.opened.world.disk.file(MARK).content.fill(120)).purgedEnd).toBe(40)

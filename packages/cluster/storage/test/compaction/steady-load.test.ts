@@ -18,7 +18,7 @@ it('a log is compacted although the journal is never idle', () => {
   expect(log.inspection.cleanedEnd).toBeGreaterThan(0)
 })
 
-it('small compressed batches do not take a turn of a busy event loop each', () => {
+it('small compressed batches do not each cost a turn of a busy event loop', () => {
   const opened = openDirectory(new SimWorld(1))
   const { world, directory } = opened
   const { log } = createLog(opened, { ...COMPACTED, segmentBytes: 32 * 1024 })

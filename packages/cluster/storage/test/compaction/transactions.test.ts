@@ -74,7 +74,7 @@ describe('compaction of a log with transactions', () => {
     expect(markersOf(compactAll())).toEqual(['3 commit', '4 commit'])
   })
 
-  it('removes such a marker also if its producer has written nothing since the last pass', () => {
+  it('removes an obsolete marker even if its producer has written nothing since the last pass', () => {
     for (const key of ['a', 'b', 'c']) {
       write(key, 'first', 7)
       end('commit', 7)

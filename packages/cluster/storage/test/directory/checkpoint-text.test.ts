@@ -36,7 +36,7 @@ describe('checkpoint files', () => {
     '0\n1\na x 5\n',
     '0\n1\na 0 99999999999999999\n',
     '\0\0\0\0',
-  ])('that hold %j go for nothing', (text) => {
+  ])('that contain %j are rejected', (text) => {
     expect(parseOffsets(bytes(text))).toBeNull()
   })
 
@@ -148,7 +148,7 @@ describe('an epoch history', () => {
     expect(begun.entries).toEqual([{ epoch: 6, startOffset: 99 }])
   })
 
-  it('is written again when it has other epochs with records', () => {
+  it('needs a new checkpoint when the epochs that have records change', () => {
     const history = new LeaderEpochCache([{ epoch: 1, startOffset: 0 }])
     expect(history.isOutdated(10)).toBe(false)
     history.assign(2, 10)

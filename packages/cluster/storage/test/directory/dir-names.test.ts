@@ -92,7 +92,7 @@ class Directory {
 }
 
 describe('the folder of a log', () => {
-  it("has Kafka's name, unless that is one of ours or differs only in case from another", () => {
+  it("has Kafka's name, unless that is reserved or differs only in case from another", () => {
     const one = new Directory()
     one.create(['orders', 0], ['Orders', 0], ['Orders', 1], ['journal', 0], ['JOURNAL', 1], ['stray', 0])
     one.restart('crash')
@@ -101,7 +101,7 @@ describe('the folder of a log', () => {
     )
   })
 
-  it('of a topic "journal" that an earlier release has made is used, and the journal avoids its name', () => {
+  it('is used if an older release created it for a topic named "journal", and the journal avoids that name', () => {
     const one = new Directory()
     const [log] = one.create(['journal', 1])
     const dir = dirOf(log!)
@@ -126,7 +126,7 @@ it.each(['journal-1', 'journal-1/note'])('the journal avoids %s, which appears w
 })
 
 describe('a creation that fails and cannot remove its folder', () => {
-  it.each([1, 2, 3, 4])('leaves nothing that a start prefers to the log of the next attempt, seed %i', (seed) => {
+  it.each([1, 2, 3, 4])('leaves nothing that startup would pick over the log of the next attempt, seed %i', (seed) => {
     const one = new Directory(seed)
     one.disk.fault = (call, path) =>
       call === 'remove' || (call === 'syncDir' && path === '/data') ? 'EMFILE' : undefined
@@ -138,8 +138,8 @@ describe('a creation that fails and cannot remove its folder', () => {
   })
 })
 
-describe('a start', () => {
-  it.each(['stop', 'crash'] as const)('after a %s leaves copies of a log alone, and names them once', (how) => {
+describe('startup', () => {
+  it.each(['stop', 'crash'] as const)('after a %s leaves copies of a log alone, and reports them once', (how) => {
     const one = new Directory()
     const [log] = one.create(['orders', 0])
     one.opened.world.run(20_000_000)
@@ -157,7 +157,7 @@ describe('a start', () => {
     expect(copies.map((name) => one.mentions(name.split('/')[0]!))).toEqual(copies.map(() => 1))
   })
 
-  it('does not touch a copy that is named after a date, also if the original is gone', () => {
+  it('does not touch a copy that is named after a date, even if the original is gone', () => {
     const one = new Directory()
     const [log] = one.create(['orders', 0])
     one.restart('stop', () => one.copy(dirOf(log!), '/data/backup-20261226'))
@@ -171,7 +171,7 @@ describe('a start', () => {
   it.each([
     { age: 0, opened: 4 },
     { age: 20_000_000, opened: 3 },
-  ])('opens the new logs of a topic whose marked folder was copied after $age us', ({ age, opened }) => {
+  ])('opens the new logs of a topic whose suffixed folder was copied after $age us', ({ age, opened }) => {
     const one = new Directory()
     one.create(['orders', 0])
     const [log] = one.create(['Orders', 0])
@@ -193,7 +193,7 @@ describe('a start', () => {
     expect(logs).toHaveLength(opened)
   })
 
-  it('moves a second marked folder of a partition aside, so that it cannot displace a later log', () => {
+  it("moves a partition's second suffixed folder aside, so that it cannot displace a later log", () => {
     const one = new Directory()
     const [log] = one.create(['journal', 5])
     one.restart('stop', () => one.copy(dirOf(log!), '/data/journal-5+ffffffffffffffff'))
@@ -202,7 +202,7 @@ describe('a start', () => {
     expect(one.filesIn('/data/stray').filter((path) => path.endsWith('.log'))).toHaveLength(1)
   })
 
-  it('names nothing in a directory that has only its own files', () => {
+  it('reports nothing in a directory without foreign files', () => {
     const one = new Directory()
     one.write(one.create(['orders', 0], ['journal', 0])[0]!, 40)
     one.restart('crash')
@@ -210,7 +210,7 @@ describe('a start', () => {
   })
 })
 
-describe('with drawn names and foreign files', () => {
+describe('with random names and foreign files', () => {
   const LONG = 'x'.repeat(248)
   const TOPICS = ['journal', 'Journal', 'a', 'A', 'a-0', 'stray', 'a-0.ff-delete', 'notes', `${LONG}a`, `${LONG}A`]
   const PARTITIONS = [0, 0, 1, 1_000_000]

@@ -6,7 +6,7 @@ import { SimWorld, TestRandom } from '../sim-world.ts'
 
 describe('a power cut in page-cache mode', () => {
   it.each<FlushMode>(['pagecache', 'fsync'])(
-    'costs what was not written, and the log goes on in %s mode',
+    'loses the unsynced records, and the log continues in %s mode',
     (flushMode) => {
       const { world, directory, ...opened } = openDirectory(new SimWorld(1), { flushMode: 'pagecache' })
       const { log } = createLog({ world, directory, ...opened })
@@ -31,7 +31,7 @@ describe('a power cut right after a truncation in page-cache mode', () => {
     for (let i = 0; i < count; i++) log.append([batchAt({ at: log.endOffset, bytes: 300, epoch })], 0)
   }
 
-  it.each([40, 22, 17, 0])('leaves old records or new ones from offset %i on, but never both', (end) => {
+  it.each([40, 22, 17, 0])('leaves either the old or the new records from offset %i on, but never both', (end) => {
     for (let seed = 1; seed <= 60; seed++) {
       const { world, ...opened } = openDirectory(new SimWorld(seed), { flushMode: 'pagecache' })
       const { log } = createLog({ world, ...opened })
@@ -49,7 +49,7 @@ describe('a power cut right after a truncation in page-cache mode', () => {
     }
   })
 
-  it('costs no durable records, although retention has deleted the segment that was truncated', () => {
+  it('loses no durable records, even if retention has deleted the truncated segment', () => {
     const { world, ...opened } = openDirectory(new SimWorld(1), { flushMode: 'pagecache' })
     const { log, reports } = createLog({ world, ...opened })
     append(log, 60, 1)
@@ -71,12 +71,12 @@ describe('a power cut right after a truncation in page-cache mode', () => {
   })
 })
 
-describe('a power cut after records were deleted that were never synced', () => {
+describe('a power cut after the deletion of unsynced records', () => {
   const fill = (log: PartitionLog): void => {
     for (let at = 0; at < 60; at++) log.append([batchAt({ at, bytes: 300 })], 0)
   }
 
-  it('costs no durable records behind them', () => {
+  it('loses none of the durable records that follow them', () => {
     const { world, ...opened } = openDirectory(new SimWorld(1), { flushMode: 'pagecache' })
     const { log, reports } = createLog({ world, ...opened })
     fill(log)
@@ -110,8 +110,8 @@ describe('a power cut after records were deleted that were never synced', () => 
   )
 })
 
-describe('the death of the process', () => {
-  it('costs no record that was written at once, also after a truncation that removed none', () => {
+describe('a process crash', () => {
+  it('loses no write-through record, even after a truncation that removed nothing', () => {
     const { world, ...opened } = openDirectory(new SimWorld(1))
     const { log } = createLog({ world, ...opened })
     for (let at = 0; at < 3; at++) log.append([batchAt({ at })], 0)
@@ -127,7 +127,7 @@ describe('the death of the process', () => {
     expect(offsetsOf(readAll(next.world, next.found.logs[0] as PartitionLog))).toEqual([0, 1, 2, 3, 4])
   })
 
-  it.each([4, 3, 1, 0])('costs no record that was written at once, also after a truncation to offset %i', (end) => {
+  it.each([4, 3, 1, 0])('loses no write-through record, even after a truncation to offset %i', (end) => {
     const { world, ...opened } = openDirectory(new SimWorld(1))
     const { log } = createLog({ world, ...opened })
     for (let at = 0; at < 5; at++) log.append([batchAt({ at })], 0)
@@ -144,25 +144,22 @@ describe('the death of the process', () => {
     expect(offsetsOf(readAll(next.world, next.found.logs[0] as PartitionLog))).toEqual(offsets)
   })
 
-  it.each([5, 3, 0])(
-    'costs no record that was written at once as the first one after a truncation to offset %i',
-    (end) => {
-      const { world, ...opened } = openDirectory(new SimWorld(1))
-      const { log } = createLog({ world, ...opened })
-      for (let at = 0; at < 6; at++) log.append([batchAt({ at })], 0)
-      world.run(10_000)
-      log.truncate(end)
-      world.run(10_000)
-      log.append([batchAt({ at: end, epoch: 1 })], 0, true)
-      world.kill()
-      world.disk.killProcess(new TestRandom(1))
-      const next = openDirectory(new SimWorld(2, world.disk))
-      const [found] = next.found.logs
-      expect([found?.quarantined, found?.endOffset]).toEqual([null, end + 1])
-    },
-  )
+  it.each([5, 3, 0])('does not lose the first write-through record after a truncation to offset %i', (end) => {
+    const { world, ...opened } = openDirectory(new SimWorld(1))
+    const { log } = createLog({ world, ...opened })
+    for (let at = 0; at < 6; at++) log.append([batchAt({ at })], 0)
+    world.run(10_000)
+    log.truncate(end)
+    world.run(10_000)
+    log.append([batchAt({ at: end, epoch: 1 })], 0, true)
+    world.kill()
+    world.disk.killProcess(new TestRandom(1))
+    const next = openDirectory(new SimWorld(2, world.disk))
+    const [found] = next.found.logs
+    expect([found?.quarantined, found?.endOffset]).toEqual([null, end + 1])
+  })
 
-  it('costs no record that was written at once after the log began anew at another offset', () => {
+  it('loses no write-through record after the log restarted at another offset', () => {
     const { world, ...opened } = openDirectory(new SimWorld(1))
     const { log } = createLog({ world, ...opened })
     for (let at = 0; at < 5; at++) log.append([batchAt({ at })], 0)

@@ -80,15 +80,15 @@ function damagedAfterPowerCut(): Written {
   return written
 }
 
-describe('the records that only the journal has of a quarantined log', () => {
-  it('come back with a repair, if the start finds damage in an older batch', () => {
+describe('the records of a quarantined log that are only in the journal', () => {
+  it('are restored by a repair if startup finds damage in an older batch', () => {
     const written = damagedAfterPowerCut()
     expect(written.startAndStop()).toMatch(/intact only up to offset 1/)
     expect(written.repair()).toMatchObject({ endOffset: 6, lost: [{ from: 1, to: 2 }] })
     expectWhole(written)
   })
 
-  it('keep the log quarantined without its mark', () => {
+  it('keep the log quarantined even without its marker file', () => {
     const written = damagedAfterPowerCut()
     written.startAndStop()
     written.disk.drop(`${DIR}/quarantined`)
@@ -116,7 +116,7 @@ describe('the records that only the journal has of a quarantined log', () => {
     expectWhole(written)
   })
 
-  it('are in the segments after a checkpoint, also the only batch of a leader epoch', () => {
+  it('are in the segments after a checkpoint, even the only batch of a leader epoch', () => {
     const written = new Written(3)
     written.epoch++
     written.append(1)
@@ -146,7 +146,7 @@ describe('the records that only the journal has of a quarantined log', () => {
     expectWhole(written)
   })
 
-  it('come back after any changes of the log, and any crashes of the start and the repair', () => {
+  it('are restored after random log changes and crashes during startup and repair', () => {
     for (let seed = FIRST; seed < FIRST + 40 * inject('depth'); seed++) {
       const random = new TestRandom(seed)
       const written = new Written(1 + random.below(20))

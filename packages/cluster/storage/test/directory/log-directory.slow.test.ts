@@ -76,7 +76,7 @@ describe('a log directory', () => {
     expect([found?.logStart, found?.endOffset, found?.lastEpoch]).toEqual([5000, 5001, 3])
   })
 
-  it('deletes a log: its name can be used at once, its files are removed after the delay, also after a restart', () => {
+  it("frees a deleted log's name at once, and removes its files after the delay, even across a restart", () => {
     const { world, directory, logs } = withLogs(1)
     const config = { ...SMALL, fileDeleteDelayMs: 60_000 }
     logs[0]!.configure(config)
@@ -183,7 +183,7 @@ describe('a log directory', () => {
     expect(new Set(outcomes.map(({ ends }) => ends.startsWith('1000'))).size).toBe(2)
   })
 
-  it('removes the marker of a clean shutdown at the start', () => {
+  it('removes the clean shutdown marker at startup', () => {
     const { world, directory, logs } = withLogs(2)
     for (let i = 0; i < 30; i++) logs[0]!.append([batchAt({ at: i, bytes: 500 })], 0)
     world.awaitCall<void>((done) => directory.close(done))

@@ -240,15 +240,18 @@ describe('after a crash, a log', () => {
     ['EMFILE', 'read'],
     ['ENOMEM', 'read'],
     ['EOTHER', 'read'],
-  ])('that %s keeps from being looked at (%s) fails the start, and the next one finds it whole', (code, operation) => {
-    const stopped = killed(40, 60)
-    const { disk } = stopped.world
-    disk.fault = (called, path) => (called === operation && path.endsWith('.log') ? code : undefined)
-    expect(() => reopen(stopped)).toThrow(code)
-    disk.fault = () => undefined
-    const { log, found } = reopen(stopped)
-    expect([log.quarantined, log.endOffset, found.damaged]).toEqual([null, 80, []])
-  })
+  ])(
+    'that cannot be checked because of %s (%s) fails startup, and is intact at the next startup',
+    (code, operation) => {
+      const stopped = killed(40, 60)
+      const { disk } = stopped.world
+      disk.fault = (called, path) => (called === operation && path.endsWith('.log') ? code : undefined)
+      expect(() => reopen(stopped)).toThrow(code)
+      disk.fault = () => undefined
+      const { log, found } = reopen(stopped)
+      expect([log.quarantined, log.endOffset, found.damaged]).toEqual([null, 80, []])
+    },
+  )
 
   it('is searched correctly after one read error, and a power cut during its recovery', () => {
     const time = 1_700_000_000_000
@@ -326,7 +329,7 @@ describe('after a crash, a log', () => {
     expect(found.damaged).toMatchObject([{ reason: 'the log ends at offset 70, below the high watermark 76' }])
   })
 
-  it('loses a last segment of an earlier epoch, which had been truncated', () => {
+  it('drops a last segment of an earlier epoch that a truncation had removed', () => {
     const stopped = killed(40, 60)
     const opened = openDirectory(new SimWorld(5, stopped.world.disk))
     const old = Buffer.from(stopped.world.disk.file(stopped.logs.at(-1)!).content)
@@ -371,7 +374,7 @@ describe('after a crash, a log', () => {
     expect(stopped.world.disk.reads - before).toBeLessThan(20)
   })
 
-  it('has its epochs and offsets also if all checkpoints are missing or damaged', () => {
+  it('recovers its epochs and offsets even if all checkpoints are missing or damaged', () => {
     for (const content of [null, '0\n1\n', 'nonsense', '0\n2\ntopic 0 80\n', '']) {
       const stopped = killed(40, 60)
       for (const path of [
@@ -386,7 +389,7 @@ describe('after a crash, a log', () => {
     }
   })
 
-  it('has its epochs also if their checkpoint is wrong', () => {
+  it('recovers its epochs even if their checkpoint is wrong', () => {
     for (const content of ['0\n1\n9 0\n', '0\n2\n1 0\n9 30\n']) {
       const stopped = killed(40, 60)
       stopped.world.disk.put(`${DIR}/leader-epoch-checkpoint`, Buffer.from(content))
@@ -396,7 +399,7 @@ describe('after a crash, a log', () => {
     }
   })
 
-  it('can be read and searched also if its indexes are missing, incomplete or wrong', () => {
+  it('can be read and searched even if its indexes are missing, incomplete or wrong', () => {
     const damages: ((content: Buffer) => Buffer | null)[] = [
       () => null,
       (content) => content.subarray(0, Math.max(0, content.length - 3)),
@@ -424,7 +427,7 @@ describe('after a crash, a log', () => {
   })
 })
 
-describe('a start', () => {
+describe('startup', () => {
   it('moves folders of unknown topics to stray without opening them', () => {
     const stopped = killed(10, 10)
     const { found, world } = openDirectory(new SimWorld(3, stopped.world.disk), { known: () => false })

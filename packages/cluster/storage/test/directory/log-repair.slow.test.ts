@@ -115,7 +115,7 @@ describe('the repair of a quarantined log', () => {
     expect(reopened(world).log.quarantined).not.toBeNull()
   })
 
-  it('lets a log be used again that is not damaged any more', () => {
+  it('returns a log to service if it is no longer damaged', () => {
     const world = quarantined()
     expect(repair(world)).toMatchObject({ lost: [], copies: [], endOffset: END })
     expect(reopened(world).batches).toHaveLength(BATCHES)
@@ -167,7 +167,7 @@ describe('the repair of a quarantined log', () => {
     }
   })
 
-  it('goes on after a crash at any moment', () => {
+  it('resumes after a crash at any moment', () => {
     for (let steps = 0; steps < 120; steps += 2) {
       const world = quarantined()
       const path = segmentsOf(world)[1] as string

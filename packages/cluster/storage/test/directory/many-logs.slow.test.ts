@@ -76,7 +76,7 @@ describe('many new logs', () => {
     ['mkdir', '/data/topic-70', 1],
     ['syncDir', '/data/topic-70', 1],
     ['syncDir', '/data', LOGS],
-  ])('leave nothing of those for which %s of %s fails', (failing, failingPath, failures) => {
+  ])('leave no files behind if %s of %s fails', (failing, failingPath, failures) => {
     const world = new SimWorld(1)
     const opened = openDirectory(world)
     world.disk.fault = (operation, path) => (operation === failing && path === failingPath ? 'EMFILE' : undefined)
@@ -89,24 +89,27 @@ describe('many new logs', () => {
     ['fsync', 500],
     ['pagecache', 0],
     ['pagecache', 500],
-  ] as const)('are neither begun after a shutdown nor damaged by it (%s, from offset %i)', (flushMode, startOffset) => {
-    using _ = overrideLimits({ parallelLogs: 2 })
-    const world = new SimWorld(1)
-    const { directory } = openDirectory(world, { flushMode })
-    let reported = 0
-    for (let partition = 0; partition < LOGS; partition++) {
-      const request = { topic: 'topic', topicId: TOPIC_ID, partition, config: SMALL, startOffset }
-      directory.create({ ...request, events: new Reports() }, () => reported++)
-    }
-    world.until(() => reported > 0)
-    world.awaitCall<void>((done) => directory.close(done))
-    let begun = 0
-    world.disk.fault = (operation) => void (begun += Number(operation === 'mkdir'))
-    world.until(() => reported === LOGS)
-    // Only `mkdir` calls that were already in flight may run after the shutdown.
-    expect(begun).toBeLessThanOrEqual(2)
-    expect(openDirectory(new SimWorld(2, world.disk), { flushMode }).found.damaged).toEqual([])
-  })
+  ] as const)(
+    'are neither created after a shutdown nor damaged by it (%s, from offset %i)',
+    (flushMode, startOffset) => {
+      using _ = overrideLimits({ parallelLogs: 2 })
+      const world = new SimWorld(1)
+      const { directory } = openDirectory(world, { flushMode })
+      let reported = 0
+      for (let partition = 0; partition < LOGS; partition++) {
+        const request = { topic: 'topic', topicId: TOPIC_ID, partition, config: SMALL, startOffset }
+        directory.create({ ...request, events: new Reports() }, () => reported++)
+      }
+      world.until(() => reported > 0)
+      world.awaitCall<void>((done) => directory.close(done))
+      let begun = 0
+      world.disk.fault = (operation) => void (begun += Number(operation === 'mkdir'))
+      world.until(() => reported === LOGS)
+      // Only `mkdir` calls that were already in flight may run after the shutdown.
+      expect(begun).toBeLessThanOrEqual(2)
+      expect(openDirectory(new SimWorld(2, world.disk), { flushMode }).found.damaged).toEqual([])
+    },
+  )
 
   it('get no records of deleted logs with the same names', () => {
     const world = new SimWorld(1)

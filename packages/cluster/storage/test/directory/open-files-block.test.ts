@@ -14,7 +14,7 @@ const complaints = (world: SimWorld): unknown[] =>
   world.lines.filter(({ level }) => level === 'error' || level === 'warn')
 
 describe('where open files prevent renames', () => {
-  it('a log is deleted without a complaint, and another one gets its name', () => {
+  it('a log is deleted without a warning, and a new log reuses its name', () => {
     const opened = openDirectory(windows())
     const { world, directory } = opened
     const { log } = createLog(opened)
@@ -26,7 +26,7 @@ describe('where open files prevent renames', () => {
     expect(complaints(world)).toEqual([])
   })
 
-  it('the log says so if another program keeps the folder of a deleted log in use', () => {
+  it("it is logged when another program keeps a deleted log's folder in use", () => {
     const opened = openDirectory(windows())
     const { world, directory } = opened
     const { log } = createLog(opened)
@@ -39,7 +39,7 @@ describe('where open files prevent renames', () => {
     expect(world.disk.has('/data/topic-0')).toBe(false)
   })
 
-  it('a file gives up its name while an earlier one of that name is still read', () => {
+  it('a file can be deleted while an earlier file of the same name is still being read', () => {
     const world = windows()
     const remover = new FileRemover(world, new DiskSpace({ world, path: '/', reserveBytes: 0, changed: () => {} }))
     const renamed = [1, 2].map(() => {

@@ -38,7 +38,7 @@ function epochsOf(world: SimWorld, log: PartitionLog): string {
     .join('')
 }
 
-describe.each([['fsync'], ['pagecache']] as const)('a log that begins anew at 0 (%s)', (flushMode) => {
+describe.each([['fsync'], ['pagecache']] as const)('a log that restarts at offset 0 (%s)', (flushMode) => {
   it.each([5, 60])('keeps its %i new records while old segments are being deleted', (count) => {
     const run = begin(flushMode)
     run.log.applyRetention(100, 0)
@@ -47,7 +47,7 @@ describe.each([['fsync'], ['pagecache']] as const)('a log that begins anew at 0 
     expect(new Set(epochs(run))).toEqual(new Set(['1'.repeat(count)]))
   })
 
-  it('twice keeps the last records while segments of both are being deleted', () => {
+  it('keeps the latest records after two restarts, while both sets of old segments are being deleted', () => {
     const run = begin(flushMode)
     run.log.applyRetention(100, 0)
     run.log.truncateFullyAt(0)
@@ -58,7 +58,7 @@ describe.each([['fsync'], ['pagecache']] as const)('a log that begins anew at 0 
     expect(new Set(epochs(run))).toEqual(new Set(['2'.repeat(60)]))
   })
 
-  it('because it was deleted and created again keeps its new records', () => {
+  it('keeps its new records after being deleted and recreated', () => {
     const run = begin(flushMode)
     run.log.applyRetention(100, 0)
     run.directory.delete(run.log)
@@ -67,7 +67,7 @@ describe.each([['fsync'], ['pagecache']] as const)('a log that begins anew at 0 
     expect(new Set(epochs(again))).toEqual(new Set(['1'.repeat(60)]))
   })
 
-  it('because it was deleted and created again has nothing to do with reads of the former one', () => {
+  it('does not serve reads of its predecessor after being deleted and recreated', () => {
     for (let delayUs = 0; delayUs <= 4000; delayUs += 200) {
       const run = begin(flushMode)
       const found: number[] = []

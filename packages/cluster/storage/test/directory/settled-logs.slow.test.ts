@@ -93,7 +93,7 @@ describe('after a crash, logs that had not changed since a checkpoint of the jou
     expect(readAll(again.world, again.logs[1]!).length).toBe(7)
   })
 
-  it('stay unchanged for starts that follow at once', () => {
+  it('are still skipped by immediate further restarts', () => {
     const first = restart(withLogs(20))
     const second = restart(first)
     expect([second.syncs, second.logs.length]).toEqual([first.syncs, 20])
@@ -121,7 +121,7 @@ describe('after a crash, logs that had not changed since a checkpoint of the jou
     expect(readAll(world, logs[2]!).length).toBe(6)
   })
 
-  it('are checked at a later read if there was no descriptor at the first one', () => {
+  it('are checked at a later read if no file descriptor was free at the first', () => {
     const stopped = withLogs(3)
     stopped.world.kill()
     const { content, size } = stopped.world.disk.file(fileOf(1, '00000000000000000004.log'))
@@ -165,7 +165,7 @@ it('a log whose interrupted recovery restored the sizes in the list is recovered
 })
 
 describe('after a crash', () => {
-  it('a log with later records has them', () => {
+  it('a log keeps the records that were appended after the checkpoint', () => {
     const stopped = withLogs(3)
     stopped.logs[1]!.append([batchAt({ at: 6, epoch: 2 })], 0)
     stopped.world.run(1_000_000)
@@ -180,7 +180,7 @@ describe('after a crash', () => {
     expect(logs.map(({ topicId }) => topicId)).toEqual([OTHER_ID, TOPIC_ID])
   })
 
-  it('a log with many producers has them from a snapshot', () => {
+  it('a log with many producers restores them from a snapshot', () => {
     const opened = openDirectory(new SimWorld(1), lists)
     const log = create(opened, 0)
     for (let at = 0; at < 60; at++) log.append([batchAt({ at, bytes: 20 })], 0)
@@ -246,7 +246,7 @@ describe('a list of unchanged logs', () => {
   })
 })
 
-it('a directory that fails while the entries of its logs are made does not write the file', () => {
+it('a directory that fails while the list of settled logs is being prepared does not write it', () => {
   using _ = overrideLimits({ settledLogsPerTurn: 1 })
   const opened = withLogs(5)
   const { world, directory, logs } = opened

@@ -36,7 +36,7 @@ describe('background work', () => {
     expect(steps * STEP_US).toBeGreaterThanOrEqual((20 * othersUs) / 4)
   })
 
-  it('takes a short turn also after a long pause of the process', () => {
+  it('takes a short turn even after a long process pause', () => {
     expect(compete(1, 5_000_000, 3).longestUs).toBe(20_000)
   })
 

@@ -139,7 +139,7 @@ describe('a directory', () => {
     expect(closed).toBeLessThan(50)
   })
 
-  it.each(['open', 'sync', 'read'])('gives up its opening if a call of %s hangs, and does not go on later', (call) => {
+  it.each(['open', 'sync', 'read'])('aborts startup if a %s call hangs, and does not resume later', (call) => {
     const { world: before } = watched({ flushMode: 'pagecache' })
     before.kill()
     const world = new SimWorld(2, before.disk)
@@ -152,7 +152,7 @@ describe('a directory', () => {
     expect(openDirectory(new SimWorld(3, world.disk)).found).toMatchObject({ logs: [{ endOffset: 60 }], damaged: [] })
   })
 
-  it.each(['write', 'sync', 'rename'])('gives up its closing if a call of %s hangs', (call) => {
+  it.each(['write', 'sync', 'rename'])('aborts shutdown if a %s call hangs', (call) => {
     const { world, directory, append } = watched()
     append()
     world.disk.hangs = (operation) => operation === call

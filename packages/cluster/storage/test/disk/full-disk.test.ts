@@ -113,7 +113,7 @@ describe('a full disk whose logs have all records in their last segment', () => 
     return { ...opened, log }
   }
 
-  it('gets room when retention.bytes is lowered, and only then', () => {
+  it('gains free space when retention.bytes is lowered, and only then', () => {
     const { world, log } = fullWithOneSegment({ retentionBytes: 8_000 })
     expect(log.applyRetention(100, T0)).toBe(0)
     log.configure({ ...LARGE, retentionBytes: 4_000 })
@@ -146,13 +146,13 @@ describe('a full disk whose logs have all records in their last segment', () => 
     expect(log.applyRetention(100, T0)).toBe(100)
   })
 
-  it('keeps a log that is not much larger than it should be', () => {
+  it('keeps a log that is only slightly above its limit', () => {
     const { log } = fullWithOneSegment()
     log.configure({ ...LARGE, retentionBytes: Math.ceil(log.sizeBytes / 2) })
     expect(log.applyRetention(100, T0)).toBe(0)
   })
 
-  it('gets room when all records are deleted', () => {
+  it('gains free space when all records are deleted', () => {
     const { world, log } = fullWithOneSegment()
     log.advanceLogStart(100)
     log.applyRetention(100, T0)
@@ -161,7 +161,7 @@ describe('a full disk whose logs have all records in their last segment', () => 
   })
 })
 
-describe('a start on a full disk', () => {
+describe('startup on a full disk', () => {
   const full = (): SimWorld => {
     const { world } = begin()
     world.kill()
@@ -222,7 +222,7 @@ it('retention keeps records above the high watermark while the disk refuses writ
   expect(log.applyRetention(10, T0)).toBeLessThanOrEqual(10)
 })
 
-it('a truncation is done to the files once the disk has space for their new names', () => {
+it('a truncation is applied to the files once the disk has space for the renames', () => {
   const { world, log } = begin()
   world.run(60_000_000)
   world.disk.fault = (operation, path) => (operation === 'rename' && path.endsWith('.log') ? 'ENOSPC' : undefined)

@@ -127,7 +127,7 @@ describe('the I/O queues', () => {
     expect(windowBytes(false)).toBeLessThan(8 * MIB)
   })
 
-  it('stop cutting the calls of a fast disk', () => {
+  it('stop splitting calls on a fast disk', () => {
     const disk = new ModelDisk(1)
     disk.speed = { bytesPerUs: 3000, latencyUs: 100 }
     disk.work('read', 8 * MIB)

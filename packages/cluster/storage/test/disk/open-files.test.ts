@@ -37,7 +37,7 @@ function files(): { world: SimWorld; files: OpenFiles; made: Counted; owner: Fil
 }
 
 describe('open files', () => {
-  it('are opened once for many reads, also if they get appends', () => {
+  it('are opened once for many reads, even if they are appended to', () => {
     const { world, files: open, made, owner } = files()
     let answers = 0
     const read = (): void => open.get(owner, (error) => void (answers += error === null ? 1 : 0))
@@ -71,7 +71,7 @@ describe('open files', () => {
     expect([open.count, world.disk.opened]).toEqual([1, 1])
   })
 
-  it('stay open while they are unsynced, and are not all examined for each further one', () => {
+  it('stay open while unsynced, and are not all scanned each time another file is opened', () => {
     const { files: open, owner } = files()
     let [looks, isUnsynced] = [0, true]
     const owners = Array.from({ length: 1000 }, () => ({

@@ -50,7 +50,7 @@ function append(log: PartitionLog, bytes: number): void {
 }
 
 describe('reads', () => {
-  it('are cut into pieces, and end with their file', () => {
+  it('are split into pieces, and stop at the end of the file', () => {
     const { world, directory, content } = settled()
     const { reads } = world.disk
     const into = new Uint8Array(4 * WINDOW)
@@ -143,7 +143,7 @@ describe('a small append', () => {
   })
 })
 
-it('a checkpoint spreads its syncs over the first half of the next journal file', () => {
+it('a checkpoint spreads its syncs until the next journal file is half full', () => {
   const { world, logs, small, commitUs } = settled({ journalFileBytes: 40 * 4096 }, 20)
   for (const log of logs) append(log, 10)
   const syncedAt: number[] = []

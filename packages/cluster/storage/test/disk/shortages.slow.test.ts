@@ -46,7 +46,7 @@ function refuse({ disk }: SimWorld, code: IoErrorCode, operations: RegExp, files
   }
 }
 
-describe('an opening while the system lacks file handles', () => {
+describe('startup while the system is out of file descriptors', () => {
   /** A log whose last records are only in the journal, after a power cut. */
   function crashed(): SimWorld {
     const { world, log } = begin(1, { delayedBytes: 1 << 18 })
@@ -59,28 +59,31 @@ describe('an opening while the system lacks file handles', () => {
     return new SimWorld(2, world.disk)
   }
 
-  it.each(['open', 'syncDir', 'open|syncDir'])('goes on by itself when there are some again (%s)', (operations) => {
-    for (let delayUs = 0; delayUs < 20_000; delayUs += 1500) {
-      const world = crashed()
-      const handles = world.disk.opened
-      const directory = directoryOf(world)
-      let found: OpenedLogs | null = null
-      directory.open((error, opened) => {
-        expect(error).toBeNull()
-        found = opened
-      })
-      world.run(delayUs)
-      const heal = refuse(world, 'EMFILE', new RegExp(`^(${operations})$`))
-      world.run(10_000_000)
-      expect(world.disk.opened - handles).toBeLessThan(10)
-      heal()
-      world.until(() => found !== null)
-      const { logs, damaged } = found as unknown as OpenedLogs
-      expect([damaged, logs.map(({ endOffset }) => endOffset)]).toEqual([[], [60]])
-      expect(readAll(world, logs[0] as PartitionLog).length).toBe(60)
-      world.awaitCall<void>((done) => directory.close(done))
-    }
-  })
+  it.each(['open', 'syncDir', 'open|syncDir'])(
+    'resumes by itself once descriptors are available (%s)',
+    (operations) => {
+      for (let delayUs = 0; delayUs < 20_000; delayUs += 1500) {
+        const world = crashed()
+        const handles = world.disk.opened
+        const directory = directoryOf(world)
+        let found: OpenedLogs | null = null
+        directory.open((error, opened) => {
+          expect(error).toBeNull()
+          found = opened
+        })
+        world.run(delayUs)
+        const heal = refuse(world, 'EMFILE', new RegExp(`^(${operations})$`))
+        world.run(10_000_000)
+        expect(world.disk.opened - handles).toBeLessThan(10)
+        heal()
+        world.until(() => found !== null)
+        const { logs, damaged } = found as unknown as OpenedLogs
+        expect([damaged, logs.map(({ endOffset }) => endOffset)]).toEqual([[], [60]])
+        expect(readAll(world, logs[0] as PartitionLog).length).toBe(60)
+        world.awaitCall<void>((done) => directory.close(done))
+      }
+    },
+  )
 
   it('fails after half a minute, and the next start tries again', () => {
     const world = crashed()
@@ -103,7 +106,7 @@ describe.each(SHORTAGES)('a rename that fails for some seconds (%s)', (code) => 
     ['pagecache', 'a truncation of all', (log) => log.truncate(0), 0],
     ['fsync', 'a restart', (log) => log.truncateFullyAt(100), 100],
     ['pagecache', 'a restart', (log) => log.truncateFullyAt(100), 100],
-  ])('delays in %s mode %s', (flushMode, _, change, end) => {
+  ])('in %s mode only delays %s', (flushMode, _, change, end) => {
     for (const files of [/./, /log$/, /snapshot$/]) {
       const { world, directory, log, reports } = begin(1, { flushMode, observe })
       fill(log, 60)
@@ -281,7 +284,7 @@ describe('a truncation that is refused', () => {
 })
 
 it.each<FlushMode>(['fsync', 'pagecache'])(
-  'an empty log that refuses a batch around its start for lack of memory stays as it was (%s)',
+  'an empty log stays unchanged if it lacks the memory to append a batch that spans its start (%s)',
   (flushMode) => {
     for (const operations of [/open/, /append/, /open|append/, /rename/]) {
       const { world, directory, log, reports } = begin(1, { flushMode })
@@ -309,7 +312,7 @@ it.each<FlushMode>(['fsync', 'pagecache'])(
   },
 )
 
-it('a clean stop repeats a sync that fails once for lack of room', () => {
+it('a clean shutdown retries a sync that fails once for lack of space', () => {
   const { world, directory, log } = begin()
   fill(log, 20)
   world.run(1_000_000)
@@ -353,20 +356,23 @@ describe('a rename that fails until the process dies', () => {
     },
   )
 
-  it.each<IoErrorCode>(['EMFILE', 'ENOMEM'])('of producer snapshots (%s) leaves none that a start uses', (code) => {
-    const { world, log, reports } = begin(1, { observe: () => new BatchList() })
-    fill(log, 60)
-    world.run(1_000_000)
-    refuse(world, code, /rename/, /snapshot$/)
-    log.truncate(20)
-    for (let i = 0; i < 70; i++) log.append([batchAt({ at: log.endOffset, bytes: 300, epoch: 1 })], 0)
-    world.run(70_000_000)
-    expect([reports.error, reports.durableEnd]).toEqual([null, 90])
-    world.kill()
-    world.disk.fault = () => undefined
-    const [found] = openDirectory(new SimWorld(2, world.disk), { observe: () => new BatchList() }).found.logs
-    const { entries } = (found as PartitionLog).observer as BatchList
-    expect(entries).toEqual((log.observer as BatchList).entries)
-    expect(entries).toHaveLength(90)
-  })
+  it.each<IoErrorCode>(['EMFILE', 'ENOMEM'])(
+    'leaves no stale producer snapshot that startup would use (%s)',
+    (code) => {
+      const { world, log, reports } = begin(1, { observe: () => new BatchList() })
+      fill(log, 60)
+      world.run(1_000_000)
+      refuse(world, code, /rename/, /snapshot$/)
+      log.truncate(20)
+      for (let i = 0; i < 70; i++) log.append([batchAt({ at: log.endOffset, bytes: 300, epoch: 1 })], 0)
+      world.run(70_000_000)
+      expect([reports.error, reports.durableEnd]).toEqual([null, 90])
+      world.kill()
+      world.disk.fault = () => undefined
+      const [found] = openDirectory(new SimWorld(2, world.disk), { observe: () => new BatchList() }).found.logs
+      const { entries } = (found as PartitionLog).observer as BatchList
+      expect(entries).toEqual((log.observer as BatchList).entries)
+      expect(entries).toHaveLength(90)
+    },
+  )
 })

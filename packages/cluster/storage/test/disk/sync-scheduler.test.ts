@@ -169,7 +169,7 @@ describe('durable reports', () => {
     expect([reports.durableEnd, reports.generation, log.durableEnd]).toEqual([6, 1, 6])
   })
 
-  it('come after a truncation, also without an append', () => {
+  it('come after a truncation, even without an append', () => {
     const opened = openDirectory(new SimWorld(3))
     const { log, reports } = createLog(opened)
     for (let i = 0; i < 10; i++) log.append([batchAt({ at: i })], 0)

@@ -130,7 +130,7 @@ describe('after a power cut that loses all unsynced data', () => {
     }
   })
 
-  it('a truncation below the high watermark is no damage', () => {
+  it('a truncation below the high watermark is not reported as damage', () => {
     const run = begin()
     append(run, 20, 1)
     run.log.checkpointHighWatermark(15)
@@ -154,7 +154,7 @@ describe('after a power cut that loses all unsynced data', () => {
     expect(offsetsOf(readAll(world, log))).toEqual([1000, 1001])
   })
 
-  it('deleted records stay deleted, also if the journal has the whole log', () => {
+  it('deleted records stay deleted, even if the journal has the whole log', () => {
     const run = begin()
     append(run, 40)
     run.log.checkpointHighWatermark(40)
@@ -260,7 +260,7 @@ describe('a damaged journal', () => {
     ['the header of a group', 0],
     ['an entry of a group', 70],
     ['the batches of a group', 150],
-  ])('in %s that others follow is reported with file and position, and the directory is not opened', (_, at) => {
+  ])('fails startup with file and position if %s is damaged and intact groups follow', (_, at) => {
     const run = begin()
     append(run, 10)
     const world = powerCut(run)
@@ -292,7 +292,7 @@ describe('a damaged journal', () => {
   it.each([
     ['missing', null],
     ['damaged', '0\nnonsense\n'],
-  ])('so that the file that says which journal counts is %s is refused', (_, content) => {
+  ])('fails startup if the journal ID file is %s', (_, content) => {
     const run = begin()
     append(run, 3)
     const world = powerCut(run)

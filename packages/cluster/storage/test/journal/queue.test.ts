@@ -10,7 +10,7 @@ const MAX_ENTRY_BYTES = 3000
 const first = Number(process.env['MILLRACE_SEED'] ?? 1)
 
 it.each(Array.from({ length: 10 * inject('depth') }, (_, at) => first + at))(
-  'groups are bounded, keep the order of each partition, and leave out only logs that sync, seed %i',
+  "groups are bounded, keep each partition's order, and skip only logs that are syncing, seed %i",
   (seed) => {
     const random = new TestRandom(seed)
     const [maxEntries, maxBytes] = [1 + random.below(20), 1 + random.below(10_000)]

@@ -51,7 +51,7 @@ describe('large appends', () => {
     expect(offsetsOf(readAll(after.world, after.log))).toEqual([0, 1, 2, 3, 4])
   })
 
-  it('may consist of small ones of one turn', () => {
+  it('may be made up of small appends from the same turn', () => {
     expect(settled().append(...Array.from({ length: 20 }, () => SMALL))).toBe(true)
   })
 
@@ -70,7 +70,7 @@ describe('large appends', () => {
     expect(append(LARGE)).toBe(true)
   })
 
-  it('cause that checkpoint if they come in bulk', () => {
+  it('trigger an early checkpoint if they come in bulk', () => {
     const { log, append } = settled()
     append(LARGE, LARGE)
     log.truncate(1)
@@ -82,7 +82,7 @@ describe('large appends', () => {
     expect([append(LARGE), append(LARGE), append(LARGE), append(LARGE)]).toEqual([true, true, false, true])
   })
 
-  it('go to the journal while a start would find a dropped segment that is not synced', () => {
+  it('go to the journal while startup would find a dropped segment that is not synced', () => {
     using _ = overrideLimits({ journalGroupEntries: 1 })
     const { world, log, append } = settled({}, { ...DEFAULT_LOG_CONFIG, segmentBytes: 3100 })
     const isCheckpoint = (path: string): boolean => path.includes('log-start')
@@ -104,13 +104,13 @@ describe('large appends', () => {
     expect([append(LARGE), log.durableEnd]).toEqual([false, 1])
   })
 
-  it('cause checkpoints, so that a start has little to read', () => {
+  it('cause checkpoints, so that startup has little to read', () => {
     const { log, append } = settled()
     for (let i = 0; i < 12; i++) append(LARGE)
     expect(Reflect.get(log, 'recoveryPoint')).toBe(10)
   })
 
-  it('keep the snapshot that a start needs for the producers of deleted records', () => {
+  it('keep the snapshot that startup needs for the producers of deleted records', () => {
     using _ = overrideLimits({ producerSnapshotIntervalBytes: LARGE, largeAppendCheckpointBytes: 1 << 20 })
     const observe = (): BatchList => new BatchList()
     const { world, log, append } = settled({ observe }, { ...DEFAULT_LOG_CONFIG, segmentBytes: 100_000 })
@@ -138,7 +138,7 @@ describe('large appends', () => {
 })
 
 describe('the sync of a large append', () => {
-  it('holds later appends back while it hangs, and stalls the directory as soon as a write of the journal would', () => {
+  it('blocks later appends while it hangs, and stalls the directory as quickly as a journal write would', () => {
     const { world, directory, log, append } = settled({ stallTimeoutMs: 9_000 })
     world.disk.hangs = (operation) => operation === 'sync'
     append(LARGE)
@@ -150,7 +150,7 @@ describe('the sync of a large append', () => {
     expect([log.durableEnd, directory.stalled]).toEqual([2, false])
   })
 
-  it('runs beside the previous write of the journal, and makes nothing durable before its own', () => {
+  it('overlaps the previous journal write, but makes nothing durable before its own journal write', () => {
     const { world, log, journal, append } = settled()
     world.disk.hangs = (operation) => operation === 'sync'
     append(LARGE)
@@ -175,7 +175,7 @@ describe('the sync of a large append', () => {
     expect([append(LARGE), append(SMALL), log.durableEnd]).toEqual([true, false, 2])
   })
 
-  it('gets no more time for what its segment had at the start', () => {
+  it('gets no longer timeout for data that its segment already had at startup', () => {
     const before = settled()
     before.log.append([batchAt({ at: 0, bytes: 8 << 20 })], 0)
     before.world.awaitCall<void>((done) => before.directory.close(done))
@@ -212,7 +212,7 @@ describe('the sync of a large append', () => {
     expect([log.durableEnd, reports.error?.code]).toEqual([0, 'EIO'])
   })
 
-  it('fails the creations in the write beside it, and those that wait for them, if it fails', () => {
+  it('fails concurrent log creations and their waiters if it fails', () => {
     using _ = overrideLimits({ parallelLogs: 1 })
     const { world, directory, append } = settled()
     const errors: (string | undefined)[] = []

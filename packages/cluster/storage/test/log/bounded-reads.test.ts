@@ -66,7 +66,7 @@ it.each<[string, number[]]>([
   }
 })
 
-it('a lost time index is not taken for that of records without timestamps', () => {
+it('a lost time index is not mistaken for the empty index of records without timestamps', () => {
   const timestamps = Array.from({ length: 50 }, (_, at) => (at === 20 ? 7 : -1))
   const { world, log } = restarted(timestamps, ({ disk }) => disk.drop(TIME_INDEX))
   log.append([batchAt({ at: log.endOffset, timestamp: 3 })], 0)

@@ -181,7 +181,7 @@ it('a truncation during a checkpoint of the journal brings no records back that 
 })
 
 describe('a truncation below the recovery point', () => {
-  it('is done to the files once it is in the journal', () => {
+  it('is applied to the files once it is in the journal', () => {
     const run = durableOffset()
     const files = run.world.disk.paths().filter((path) => path.startsWith('/data/topic-0/0'))
     const before = new Map(files.map((path) => [path, Buffer.from(run.world.disk.file(path).content)]))
@@ -237,7 +237,7 @@ describe('a truncation below the recovery point', () => {
     expect(epochs.join('')).toBe('1'.repeat(17) + '2'.repeat(13) + '33')
   })
 
-  it('is done to all files although the disk becomes full in the middle', () => {
+  it('is applied to all files even if the disk fills up halfway', () => {
     const run = durableOffset()
     const { world, log } = run
     log.truncateFullyAt(0)
@@ -260,7 +260,7 @@ describe('a truncation below the recovery point', () => {
     ).toBe('2'.repeat(60))
   })
 
-  it('is done by the next start, also if the log begins inside a later batch by then', () => {
+  it('is finished at the next startup, even if the log start is inside a later batch by then', () => {
     const run = durableOffset()
     const { world, log, reports, directory } = run
     world.disk.fault = (operation, path) => (operation === 'rename' && path.endsWith('.log') ? 'ENOMEM' : undefined)
@@ -286,7 +286,7 @@ describe('a truncation below the recovery point', () => {
     expect(reopen(run).log.endOffset).toBe(61)
   })
 
-  it('takes the directory offline if the files cannot be changed, and is done by the next start', () => {
+  it('takes the directory offline if the files cannot be changed, and is finished at the next startup', () => {
     for (const operation of ['rename', 'truncate']) {
       const run = durableOffset()
       run.log.truncate(17)
@@ -364,9 +364,9 @@ describe('a truncation below the recovery point', () => {
   })
 })
 
-describe('records that a start recovered', () => {
+describe('records recovered at startup', () => {
   it.each(['zeros', 'the first sector of another segment'])(
-    'are durable after the start, whatever the high watermark is: %s in their place is damage',
+    'are durable whatever the high watermark is, so %s in their place is damage',
     (what) => {
       const run = begin()
       append(run, 5, 1)

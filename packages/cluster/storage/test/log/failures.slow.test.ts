@@ -44,7 +44,7 @@ describe('an append that the disk refuses', () => {
     expect(offsetsOf(readAll(world, log))).toEqual([0, 2, 4, 6])
   })
 
-  it('leaves the log as it was, also at any step of a new segment', () => {
+  it('leaves the log unchanged, even if it fails at any step of a segment roll', () => {
     for (let step = 1; step <= 7; step++) {
       const { world, log } = fresh(step)
       filler(log, 8)
@@ -154,7 +154,7 @@ describe('a lack of file handles or memory', () => {
     expect([found.clean, found.damaged, found.logs[0]?.endOffset]).toEqual([true, [], 280])
   })
 
-  it('does not excuse a failed sync', () => {
+  it('is not treated as temporary when it fails a sync', () => {
     const { world, log, reports } = fresh()
     filler(log, 40)
     failing(world, 'sync', 'ENOMEM', /log$/)
@@ -192,7 +192,7 @@ describe('a write of the journal, or a sync, that fails', () => {
   it.each([
     ['sync', /topic-0.*log$/],
     ['syncDir', /topic-0$/],
-  ])('of a segment that was rolled, or of its folder, does the same (%s)', (operation, path) => {
+  ])('takes the directory offline for a rolled segment or its folder (%s)', (operation, path) => {
     const { world, log, reports } = fresh()
     failing(world, operation, 'EIO', path)
     filler(log, 30)
@@ -200,7 +200,7 @@ describe('a write of the journal, or a sync, that fails', () => {
     expect(reports.error?.code).toBe('EIO')
   })
 
-  it('of a segment does the same when a checkpoint is due', () => {
+  it('takes the directory offline for a segment when a checkpoint is due', () => {
     const { world, log, reports } = fresh()
     failing(world, 'sync', 'EIO', /topic-0.*log$/)
     filler(log, 1)
@@ -210,7 +210,7 @@ describe('a write of the journal, or a sync, that fails', () => {
     expect(reports.error?.code).toBe('EIO')
   })
 
-  it('of a checkpoint does the same, unless the disk is only full', () => {
+  it('takes the directory offline for a checkpoint, unless the disk is merely full', () => {
     const { world, directory, reports } = fresh()
     let heal = failing(world, 'append', 'ENOSPC', /checkpoint/)
     expect(() => world.awaitCall<void>((done) => directory.checkpoint(done))).toThrow('ENOSPC')
@@ -268,7 +268,7 @@ describe('a read that fails', () => {
     ['a later offset', 7, 14, 'instead of 6'],
     ['an earlier offset', 7, 2, 'instead of 6'],
     ['another epoch', 15, 4, 'a batch has leader epoch 4 instead of 0'],
-  ])('because a batch bears %s gives what is before it, and then quarantines the log', (_, at, value, problem) => {
+  ])('because a batch has %s returns the batches before it, and then quarantines the log', (_, at, value, problem) => {
     const { world, log } = fresh()
     filler(log, 8)
     const { content } = world.disk.file('/data/topic-0/00000000000000000000.log')
@@ -316,7 +316,7 @@ describe('a read that fails', () => {
     ['a byte less', (content) => content.subarray(0, content.length - 1)],
     ['a batch less', (content) => content.subarray(0, (content.length / 5) * 4)],
     ['a batch of another length', flip],
-  ])('or an append that finds %s than the clean stop left, quarantines the log alone', (_, damage) => {
+  ])('or an append that finds %s than the clean shutdown left, quarantines only that log', (_, damage) => {
     const { world, directory, log } = fresh()
     const request = {
       topic: 'topic',
@@ -399,7 +399,7 @@ describe('a directory that fails', () => {
     }
   })
 
-  it('no longer holds back what waits for its disk', () => {
+  it('releases the operations that are waiting for its disk', () => {
     let calls = 0
     const opened = openDirectory(new SimWorld(1), { caughtUp: () => calls++ })
     const { log } = createLog(opened, { ...SMALL, segmentBytes: 2 ** 30 })
@@ -410,7 +410,7 @@ describe('a directory that fails', () => {
     expect([opened.directory.overloaded, calls]).toEqual([false, 1])
   })
 
-  it('during a clean stop ends that', () => {
+  it('during a clean shutdown aborts the shutdown', () => {
     const { world, directory, log } = fresh()
     filler(log, 40)
     world.run(10_000)
@@ -421,7 +421,7 @@ describe('a directory that fails', () => {
   })
 })
 
-describe('after a clean stop', () => {
+describe('after a clean shutdown', () => {
   const shortened = (content: Uint8Array): Uint8Array => content.slice(0, -100)
 
   it.each<[string, number, ((content: Uint8Array) => Uint8Array) | null]>([
@@ -429,7 +429,7 @@ describe('after a clean stop', () => {
     ['the end of a segment in the middle', 1, shortened],
     ['the last segment', -1, null],
     ['a segment in the middle', 1, null],
-  ])('a start finds that a log has lost %s', (_what, at, change) => {
+  ])('startup detects that a log has lost %s', (_what, at, change) => {
     const { world, directory, log } = fresh()
     filler(log, 60)
     world.awaitCall<void>((done) => directory.close(done))
@@ -441,7 +441,7 @@ describe('after a clean stop', () => {
     expect(found.damaged.map(({ reason }) => reason)).toEqual([expect.stringContaining('is intact only up to offset')])
   })
 
-  it('a start knows nothing of the sizes at an earlier one', () => {
+  it('startup removes the file of log sizes, so that no later startup uses it', () => {
     const { world, directory, log } = fresh()
     filler(log, 5)
     world.awaitCall<void>((done) => directory.close(done))

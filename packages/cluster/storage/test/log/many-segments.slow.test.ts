@@ -109,7 +109,7 @@ describe('a log with many segments', () => {
     expect(filesOf(one.world).length).toBeLessThanOrEqual(4 * left)
   })
 
-  it('without a journal has a lower log start on disk before it reports records after a restart', () => {
+  it('without a journal persists a lowered log start before it reports records as durable after a restart', () => {
     using _ = overrideLimits({ removedSegments: 1 })
     const opened = openDirectory(new SimWorld(1), { flushMode: 'pagecache', backgroundFlushMs: 100 })
     const { world, directory } = opened

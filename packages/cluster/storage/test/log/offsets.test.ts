@@ -37,7 +37,7 @@ describe('the offsets of a log', () => {
     offsets.checkInvariants()
   })
 
-  it('keep their promises to recovery until a truncation has reached the files', () => {
+  it('keep the end that recovery expects until a truncation has reached the files', () => {
     const offsets = new LogOffsets(INITIAL)
     offsets.promiseRecoveryPoint(80)
     offsets.promiseRecoveryPoint(70)

@@ -45,7 +45,7 @@ describe('a log', () => {
     expect(offsetsOf(readAll(world, log))).toEqual(Array.from({ length: 100 }, (_, i) => i * 2))
   })
 
-  it('reports durable records after a sync, and is not read by a start after a clean shutdown', () => {
+  it('reports durable records after a sync, and is not read at startup after a clean shutdown', () => {
     const world = new SimWorld(2)
     const opened = openDirectory(world)
     const { log, reports } = createLog(opened)
@@ -141,7 +141,7 @@ describe('a log', () => {
     expect([found?.logStart, found?.endOffset, next.found.damaged]).toEqual([5, 9, []])
   })
 
-  it('keeps to the limits of a read', () => {
+  it('respects the limits of a read', () => {
     const world = new SimWorld(5)
     const { log } = createLog(openDirectory(world))
     fill(log, world, 10)

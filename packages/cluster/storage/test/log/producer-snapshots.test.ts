@@ -230,7 +230,7 @@ describe('producer snapshots', () => {
 })
 
 describe('a log whose batches cannot be read again', () => {
-  it('is quarantined by the start', () => {
+  it('is quarantined at startup', () => {
     const opened = withLog()
     append(opened.log, 3)
     stop(opened)

@@ -14,8 +14,8 @@ function commit({ world, directory }: Opened, log: PartitionLog, count: number):
   world.awaitCall<void>((done) => directory.checkpoint(done))
 }
 
-describe('what a quarantine has found', () => {
-  it('is known after a crash, although its mark could not be written at once', () => {
+describe('the damage that caused a quarantine', () => {
+  it('is known after a crash, even if the marker file could not be written at once', () => {
     const opened = openDirectory(new SimWorld(1), { tailCacheBytes: 0 })
     const { world, directory } = opened
     const { log } = createLog(opened)
@@ -36,7 +36,7 @@ describe('what a quarantine has found', () => {
     expect(found.logs[0]?.quarantined).toMatch(/CRC/)
   })
 
-  it('is known to the second start, although the first could not write its mark at once', () => {
+  it('is known at the second startup, even if the first could not write the marker file at once', () => {
     const opened = openDirectory(new SimWorld(1))
     const { disk } = opened.world
     const { log } = createLog(opened)

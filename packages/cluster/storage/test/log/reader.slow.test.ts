@@ -47,7 +47,7 @@ describe.each([1, 2].slice(0, inject('depth')))('a reader of a backlog with larg
     expect(readBytes / sizes.reduce((sum, size) => sum + size)).toBeLessThan(1.15)
   })
 
-  it('goes on in its segment while there is no descriptor for the index', () => {
+  it('continues in its segment while no file descriptor is free for the index', () => {
     const { world, log, sizes } = backlog(seed)
     const logs = world.disk.paths().filter((path) => path.endsWith('.log'))
     const [, second = 0, third = sizes.length] = logs
@@ -62,7 +62,7 @@ describe.each([1, 2].slice(0, inject('depth')))('a reader of a backlog with larg
     expect(from).toBe(third)
   })
 
-  it('does not take an index for damaged because there is no descriptor for it', () => {
+  it('does not treat an index as damaged when no file descriptor is free for it', () => {
     const { world, log } = backlog(seed)
     world.disk.fault = (operation, path) => (operation === 'open' && path.endsWith('index') ? 'EMFILE' : undefined)
     expect(() => readLog(world, log, 20, 1)).toThrow('EMFILE')

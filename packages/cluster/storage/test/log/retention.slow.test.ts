@@ -39,7 +39,7 @@ it('a segment with a timestamp of a clock that was ahead stays until its last wr
 describe('a tiered log', () => {
   const local = { retentionMs: 0, retentionBytes: 0, rollMs: Infinity, minRollMs: 0 }
 
-  it('tells what other limits would delete of its sealed segments, and keeps it', () => {
+  it('reports which sealed segments other limits would delete, without deleting them', () => {
     const { log, segment } = tenSegments({ local })
     expect(log.retention.expiredEnd({ retentionMs: -1, retentionBytes: segment * 4 }, 200, T0)).toBe(120)
     expect(log.retention.expiredEnd({ retentionMs: -1, retentionBytes: 0 }, 200, T0)).toBe(180)
@@ -180,19 +180,16 @@ describe('delete retention', () => {
     expect(log.applyRetention(30, world.clock.wallMs() + 6000)).toBe(30)
   })
 
-  it.each([-1, 5])(
-    'by time uses the right time if a late clock has shown another one (timestamps of %i)',
-    (timestamp) => {
-      const opened = openDirectory(new SimWorld(1))
-      const { log } = createLog(opened, { ...FOREVER, retentionMs: 5000 })
-      for (let i = 0; i < 30; i++) log.append([batchAt({ at: i, bytes: 600, timestamp })], 5)
-      const correctTimestamp = (timestampMs: number): number => (timestampMs === 5 ? T0 : timestampMs)
-      expect(log.applyRetention(30, T0 + 4000, { correctTimestamp })).toBe(0)
-      expect(log.applyRetention(30, T0 + 6000, { correctTimestamp })).toBe(30)
-    },
-  )
+  it.each([-1, 5])('by time corrects timestamps from a clock that was behind (timestamps of %i)', (timestamp) => {
+    const opened = openDirectory(new SimWorld(1))
+    const { log } = createLog(opened, { ...FOREVER, retentionMs: 5000 })
+    for (let i = 0; i < 30; i++) log.append([batchAt({ at: i, bytes: 600, timestamp })], 5)
+    const correctTimestamp = (timestampMs: number): number => (timestampMs === 5 ? T0 : timestampMs)
+    expect(log.applyRetention(30, T0 + 4000, { correctTimestamp })).toBe(0)
+    expect(log.applyRetention(30, T0 + 6000, { correctTimestamp })).toBe(30)
+  })
 
-  it('by time uses the last write of a file, not its creation, also after a restart', () => {
+  it("by time uses a file's last write rather than its creation, even after a restart", () => {
     const opened = openDirectory(new SimWorld(1))
     const config = { ...FOREVER, retentionMs: 5000 }
     const { log } = createLog(opened, config)
@@ -364,20 +361,23 @@ describe('rolling', () => {
     expect(offsetsOf(readAll(opened.world, log))).toEqual([0, 1, 2 ** 31 - 1, 2 ** 31])
   })
 
-  it.each([60_000, 24 * 60 * 60 * 1000])('is not at every append with a segment.jitter.ms of %i', (segmentJitterMs) => {
-    for (let seed = 1; seed < 12; seed++) {
-      const opened = openDirectory(new SimWorld(seed))
-      const config = { ...FOREVER, segmentBytes: 1 << 20, segmentMs: 60_000, segmentJitterMs }
-      const { log } = createLog(opened, config)
-      log.append([batchAt({ at: 0, timestamp: T0 })], T0)
-      // Expect one roll: the first segment is too old by then, and all later records share one timestamp.
-      const later = T0 + 120_000
-      for (let i = 1; i <= 100; i++) log.append([batchAt({ at: i, timestamp: later })], later)
-      expect(logFiles(opened.world)).toHaveLength(2)
-    }
-  })
+  it.each([60_000, 24 * 60 * 60 * 1000])(
+    'does not happen at every append with a segment.jitter.ms of %i',
+    (segmentJitterMs) => {
+      for (let seed = 1; seed < 12; seed++) {
+        const opened = openDirectory(new SimWorld(seed))
+        const config = { ...FOREVER, segmentBytes: 1 << 20, segmentMs: 60_000, segmentJitterMs }
+        const { log } = createLog(opened, config)
+        log.append([batchAt({ at: 0, timestamp: T0 })], T0)
+        // Expect one roll: the first segment is too old by then, and all later records share one timestamp.
+        const later = T0 + 120_000
+        for (let i = 1; i <= 100; i++) log.append([batchAt({ at: i, timestamp: later })], later)
+        expect(logFiles(opened.world)).toHaveLength(2)
+      }
+    },
+  )
 
-  it('is not at every append after segment.ms became smaller than the jitter of the present segment', () => {
+  it("does not happen at every append after segment.ms drops below the active segment's jitter", () => {
     const opened = openDirectory(new SimWorld(1))
     const config = { ...FOREVER, segmentBytes: 1 << 20, segmentMs: 600_000, segmentJitterMs: 500_000 }
     const { log } = createLog(opened, config)
@@ -387,7 +387,7 @@ describe('rolling', () => {
     expect(logFiles(opened.world)).toHaveLength(1)
   })
 
-  it('is not at every append with the smallest segment.index.bytes', () => {
+  it('does not happen at every append with the smallest segment.index.bytes', () => {
     const opened = openDirectory(new SimWorld(1))
     const config = { ...FOREVER, segmentBytes: 1 << 20, segmentIndexBytes: 4, indexIntervalBytes: 0 }
     const { log } = createLog(opened, config)

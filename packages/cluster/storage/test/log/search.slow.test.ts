@@ -115,7 +115,7 @@ describe('a search by time', () => {
     }
   })
 
-  it('does not skip records that a segment gets while it is read, before the next one begins', () => {
+  it('does not skip records that are appended to a segment while it is searched, just before a roll', () => {
     const before = openDirectory(new SimWorld(1))
     createLog(before).log.append([batchAt({ at: 0, timestamp: T0 })], T0)
     before.world.awaitCall<void>((done) => before.directory.close(done))
@@ -195,13 +195,13 @@ describe('a search by time', () => {
       ['in the timestamp of a batch that it would skip', (content) => void (content[35]! ^= 0x80)],
       ['in the offset of a batch', (content) => void (content[SECOND + 7]! ^= 0x08)],
       ['in the epoch of a batch', (content) => void (content[SECOND + 15]! ^= 0x04)],
-    ])('%s does not go on behind it: it fails, and the log is quarantined', (_, damage) => {
+    ])('%s does not skip the damage: it fails, and the log is quarantined', (_, damage) => {
       const opened = damaged(FIRST, damage)
       expect(() => search(opened, opened.log, T0 + 1)).toThrow('EIO')
       expect(opened.log.quarantined).toContain(FIRST)
     })
 
-    it('does not find damage after the record that it searches', () => {
+    it('is not affected by damage after the matching record', () => {
       const opened = damaged(FIRST, (content) => content.fill(0, content.length - 512))
       expect(search(opened, opened.log, T0 + 1)).toEqual({ offset: 1, timestamp: T0 + 1 })
       expect(opened.log.quarantined).toBeNull()
@@ -214,7 +214,7 @@ describe('a search by time', () => {
     })
   })
 
-  it('answers with the first offset of a batch that cannot be decompressed', () => {
+  it('returns the first offset of a batch that cannot be decompressed', () => {
     const opened = openDirectory(new SimWorld(1))
     const { log } = createLog(opened, SMALL)
     const batch = encodeBatch([{ timestamp: T0, key: null, value: new Uint8Array(100) }], {

@@ -26,14 +26,14 @@ it('a snapshot below the start of the log stays while an increment needs it', ()
   expect(endsOf(files.findObsolete(0, 50))).toEqual([30, 20])
 })
 
-it('the name of an increment ends like those that earlier releases remove at their start', () => {
+it("an increment's name has a suffix that older releases remove at startup", () => {
   const name = snapshotFileName({ endOffset: 42, since: 17 })
   expect(name).toBe('00000000000000000042.17.snapshot.new')
   expect(parseSnapshotName(name)).toEqual({ endOffset: 42, since: 17 })
   expect(parseSnapshotName('00000000000000000042.42.snapshot.new')).toBeNull()
 })
 
-it('obsolete snapshots are the same in small portions, each of which looks at few files', () => {
+it('finding obsolete snapshots in small portions gives the same result, and each portion looks at few files', () => {
   const files = new SnapshotFiles()
   files.reset(Array.from({ length: 5000 }, (_, at) => ({ endOffset: at + 1, since: at % 7 === 3 ? at : null })))
   const expected = endsOf(files.findObsolete(100, 4990))

@@ -41,7 +41,7 @@ function expectReadable(batches: readonly Uint8Array[]): void {
   for (const { timestamp } of records) expect(Math.abs(timestamp - NEWEST_MS)).toBeLessThan(3000)
 }
 
-describe('batches that an earlier version spoiled', () => {
+describe('malformed batches from an older release', () => {
   it('can be read from disk', () => {
     const { world, log } = old()
     expectReadable(readAll(world, log))
@@ -49,7 +49,7 @@ describe('batches that an earlier version spoiled', () => {
     expect(codec(late.parts[0]!, 0)).toBe('none')
   })
 
-  it('can be read by those who get them from a leader of that version', () => {
+  it('can be read on followers that get them from a leader of that release', () => {
     const of = openDirectory(new SimWorld(1), { tailCacheBytes: 1 << 20 })
     const { log } = createLog(of, COMPACTED)
     log.append(
@@ -76,7 +76,7 @@ describe('batches that an earlier version spoiled', () => {
     expectReadable(readAll(of.world, of.log).slice(0, 3))
   })
 
-  it('do not make a start replace the log by its own copy in the journal', () => {
+  it("do not make startup replace the log with the journal's copy", () => {
     const of = openDirectory(new SimWorld(1), { tailCacheBytes: 0 })
     const { log } = createLog(of, COMPACTED)
     log.append([keyedBatch({ at: 0, records: [{ key: 'k', value: 'v' }] })], 0)

@@ -33,7 +33,7 @@ describe('a truncation', () => {
     expect(() => state.onDiscarded(0)).toThrow('no truncation')
   })
 
-  it('stays a restart, with the log start of the files', () => {
+  it('stays a restart when merged with one, and remembers the log start of the files', () => {
     const state = new TruncationState(0)
     state.delayRestart(200, segments(0), 10)
     state.delayRestart(300, [], 200)

@@ -90,7 +90,7 @@ describe('appends in fsync mode', () => {
     expect(written(opened)).toBe(opened.log.sizeBytes)
   })
 
-  it('are written before a read that the tail cache cannot answer', () => {
+  it('are written before a read that the tail cache cannot serve', () => {
     const opened = fresh({ tailCacheBytes: 8000, delayedBytes: 6000 })
     append(opened.log, 3)
     const other = createOther(opened)

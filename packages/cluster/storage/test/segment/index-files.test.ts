@@ -43,7 +43,7 @@ function crashed(count: number, timestamp: (at: number) => number): Opened {
 }
 
 describe('the index files of a segment', () => {
-  it('exist from the beginning, also without entries', () => {
+  it('exist from the beginning, even without entries', () => {
     const { opened, log } = shortSegments()
     expect(indexes(opened)).toHaveLength(6)
     expect(complaintsAbout(opened.world.disk, DIR)).toEqual([])
@@ -75,7 +75,7 @@ describe('the index files of a segment', () => {
     expect(before[0]?.length).toBeGreaterThan(100)
   })
 
-  it('are removed by a start if their log file is missing after a power cut', () => {
+  it('are removed at startup if their log file is missing after a power cut', () => {
     const opened = reopened(shortSegments().opened, () => undefined)
     opened.world.kill()
     opened.world.disk.put(`${DIR}/00000000000000000777.index`, new Uint8Array(16))
@@ -84,7 +84,7 @@ describe('the index files of a segment', () => {
     expect(indexes(again)).toHaveLength(6)
   })
 
-  it('are synced by a start after a crash, because the last process may not have done it', () => {
+  it('are synced at startup after a crash, because the previous process may not have synced them', () => {
     const before = crashed(20, (at) => T0 + at)
     const files = indexes(before).map((name) => before.world.disk.file(`${DIR}/${name}`))
     for (const file of files) file.durable = Buffer.alloc(0)

@@ -133,7 +133,7 @@ describe('the tail cache', () => {
     expect(cache.allocatedBytes).toBe(8000)
   })
 
-  it('remembers no more places than it has room for appends, also if logs are deleted all the time', () => {
+  it('keeps its queue bounded even if logs are deleted all the time', () => {
     const cache = new TailCache(8000)
     new LogTail(cache).add(batches(0, 1, 500), 0, 1)
     const one = batches(0, 1, 500)
@@ -230,7 +230,7 @@ describe('the tail cache', () => {
 })
 
 describe('a tail whose older part was compacted', () => {
-  it('removes every append that begins below, and keeps the others', () => {
+  it('evicts the appends that begin below the compacted end, and keeps the others', () => {
     const cache = new TailCache(8000)
     const tail = new LogTail(cache)
     for (let i = 0; i < 10; i += 2) tail.add(batches(i, 2, 200), i, i + 2)

@@ -75,7 +75,7 @@ it('a batch that is larger than a block gets its own', () => {
   expect(decodeSegmentIndex(trailer, { ...IDENTITY, ...segment }, 'a.seg').blocks).toBe(3)
 })
 
-it('a timestamp beyond the exact integers stays the newest', () => {
+it('a timestamp above 2^53 still counts as the newest', () => {
   const late = batch(19, 3, 1)
   setMaxTimestamp(late, 0, 2 ** 62)
   expect(written([...BATCHES, late]).segment.maxTimestamp).toBe(Number.MAX_SAFE_INTEGER)

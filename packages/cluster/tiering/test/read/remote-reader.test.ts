@@ -112,7 +112,7 @@ describe('downloads', () => {
     expect(later).not.toContain(first)
   })
 
-  it('keep to the rate, which may change', () => {
+  it('respect the rate limit, which may change', () => {
     rig.bytesPerSecond = 1000
     const consumer = consume(rig, log)
     rig.time.pass(20_000)
@@ -124,7 +124,7 @@ describe('downloads', () => {
     rig.until(() => consumer.isDone, 3)
   })
 
-  it('are not blocked for ever by a client that asks and never reads', () => {
+  it('are not blocked forever by a client that requests a chunk and never reads it', () => {
     using _ = overrideLimits({ remoteChunkMemoryBytes: 1 })
     const ask = (): void => void [rig.reader.prepare(log, 0), rig.time.after(100_000, ask)]
     ask()
@@ -187,7 +187,7 @@ describe('more lookups than fit into a deadline', () => {
     expect(rig.wait((done) => rig.reader.epochEnd(logs[0] as ModelLog, -1, done))).toBe(0)
   })
 
-  it('give every lag an age after some surveys', () => {
+  it('eventually estimate a timestamp for every partition', () => {
     const known = new Set<ModelLog>()
     for (let survey = 0; survey < 1000 && known.size < logs.length; survey++) {
       for (const one of logs) rig.reader.estimateTimestamp(one, 0, (error) => error === null && known.add(one))

@@ -80,7 +80,7 @@ describe('AvroConverter', () => {
     expect(json.encode('t', await converter.decode('t', bytes))).toBe(whole)
   })
 
-  it('writes names and decimals that Avro does not have in a form that it has', async () => {
+  it('adapts names and decimals that Avro does not support', async () => {
     const converter = avroConverter(validConfig(AVRO_CONFIG, { 'schema.registry.url': url }), 'value')
     const decimal = { type: 'bytes', name: DECIMAL, parameters: { scale: '-2' } } as const
     const names = ['unit price', 'unit_price', '2nd', 'größe', 'a.b-c']

@@ -65,7 +65,7 @@ describe('a decimal', () => {
   )
 })
 
-it('gives many records without a name names of their own', () => {
+it('gives unique names to many anonymous records', () => {
   const fields = Array.from({ length: 30_000 }, (_, at) => ({
     name: `f${at}`,
     schema: { type: 'struct', fields: [] } satisfies Schema,
@@ -82,7 +82,7 @@ describe('references in a configuration', () => {
   }
 
   it.each(['${' + ':'.repeat(LENGTH), '${'.repeat(LENGTH), '${:'.repeat(LENGTH)])(
-    'may begin without an end: %.5s',
+    'may be unterminated: %.5s',
     async (value) => {
       expect((await resolveReferences({ ...settings, value }))['value'] === value).toBe(true)
     },

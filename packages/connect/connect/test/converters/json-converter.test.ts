@@ -43,7 +43,7 @@ describe('JsonConverter', () => {
     },
   )
 
-  it('gives records with the same schema the same object, so that connectors can remember what they made of it', () => {
+  it('returns the same object for equal schemas, so that connectors can cache by schema', () => {
     const [struct] = GOLDEN.values.filter(({ name }) => name === 'struct')
     const one = converter()
     const bytes = Buffer.from(struct?.with ?? '')

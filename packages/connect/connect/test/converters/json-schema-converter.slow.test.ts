@@ -154,7 +154,7 @@ async function read(schema: object, values: readonly object[], settings = {}): P
   return results
 }
 
-it('reads what other programs describe', async () => {
+it('reads schemas written by other applications', async () => {
   const schema = {
     $schema: 'http://json-schema.org/draft-07/schema#',
     title: 'Order',
@@ -249,7 +249,7 @@ it('finds the type of an object that lacks properties, or has others', async () 
   ])
 })
 
-it('takes properties that are not required for optional, if the settings say so', async () => {
+it('treats properties that are not required as optional, if configured', async () => {
   const schema = { type: 'object', properties: { a: { type: 'string' }, b: { type: 'string' } }, required: ['a'] }
   const [data] = await read(schema, [{ a: 'x' }], { 'use.optional.for.nonrequired': 'true' })
   expect(data?.schema?.fields?.map((one) => one.schema.optional ?? false)).toEqual([false, true])

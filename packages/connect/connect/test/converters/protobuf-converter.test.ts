@@ -131,7 +131,7 @@ it('declares the types of a table as Confluent’s converter does', async () => 
   ])
 })
 
-it('declares a message once that several fields have, and reads it back', async () => {
+it('declares a message that several fields share only once, and reads it back', async () => {
   const row = struct('shop.db.Value', { id: INT })
   const fields = { before: optional(row), after: optional(row), id: struct('Other', { id: STRING }) }
   const schema = struct('shop.db.Envelope', fields)
@@ -144,7 +144,7 @@ it('declares a message once that several fields have, and reads it back', async 
   ])
 })
 
-it('gives a new field no number that belonged to one that is gone', async () => {
+it('does not reuse the number of a removed field', async () => {
   const one = converter()
   const write = (fields: Readonly<Record<string, Schema>>, value: object) =>
     one.encode('tagged', { schema: struct('Row', fields), value })
@@ -202,7 +202,7 @@ it.each<[Schema, unknown]>([
   [{ type: 'boolean' }, true],
   [{ type: 'float32' }, 0.5],
   [{ type: 'bytes' }, Buffer.from('x')],
-])('writes a value without a struct as the message of Google for it: %j', async (schema, value) => {
+])('writes a primitive value as a Google wrapper message: %j', async (schema, value) => {
   expect(await roundTrip('plain', { schema, value })).toEqual({ schema, value })
   expect(await roundTrip('plain', { schema: null, value })).toMatchObject({ value })
   expect(await schemaRegistry({ url: registry.url }).admin.versions('plain-value')).toEqual([1])
@@ -217,7 +217,7 @@ it('keeps the number of a field that another one has in the topic it comes from'
   expect((await textOf('moved-value')).match(/\w+ = \d+/g)).toEqual(['c = 3', 'b = 2'])
 })
 
-it('has no bytes for null', async () => {
+it('writes null as a tombstone', async () => {
   expect(await converter().encode('null', { schema: optional(STRING), value: null })).toBeNull()
   expect(await converter().decode('null', null)).toEqual({ schema: null, value: null })
 })

@@ -3,13 +3,13 @@ import { runInNewContext } from 'node:vm'
 import { expect, test } from 'vitest'
 import { detachedBytes, detachedText } from '../../src/index.ts'
 
-test('a view is copied, also that of a Buffer, but bytes that have their own buffer are not', () => {
+test('a view or Buffer slice is copied, but an array that owns its buffer is not', () => {
   const own = detachedBytes(Buffer.from('abc'))
   expect([...new Uint8Array(own.buffer)]).toEqual([97, 98, 99])
   expect(detachedBytes(own)).toBe(own)
 })
 
-test('a detached text does not keep the text from which it was cut', () => {
+test('a detached substring does not retain its source string', () => {
   setFlagsFromString('--expose-gc')
   const collect = runInNewContext('gc') as () => void
   const before = process.memoryUsage().heapUsed

@@ -9,7 +9,7 @@ describe('the internal limits', () => {
     expect(wrong).toEqual([])
   })
 
-  it('have other values until the override is disposed', () => {
+  it('are overridden until the override is disposed', () => {
     {
       using _outer = overrideLimits({ openFiles: 3, parallelLogs: 2 })
       overrideLimits({ openFiles: 5 })[Symbol.dispose]()
@@ -18,7 +18,7 @@ describe('the internal limits', () => {
     expect(LIMITS.openFiles).toBe(LIMIT_TABLE.openFiles.value)
   })
 
-  it('stay as they are if a value is below the min one', () => {
+  it('stay unchanged if an override is below the minimum', () => {
     expect(() => overrideLimits({ parallelLogs: 2, openFiles: 0 })).toThrow('openFiles must be at least 1, not 0')
     expect(LIMITS.parallelLogs).toBe(LIMIT_TABLE.parallelLogs.value)
   })

@@ -41,7 +41,7 @@ describe('the budgets of a process', () => {
         }
   })
 
-  it('are the same with much memory as without a limit, and after a limit has ended', () => {
+  it('equal the defaults with ample memory, and after the limit is disposed', () => {
     const before = { ...BUDGETS, ...LIMITS }
     expect(before).toMatchObject({ requestBytes: 256 * MIB, parallelQueries: 4, queryMemoryBytes: 500e6 })
     limitMemory(512 * MIB, NODE)[Symbol.dispose]()
@@ -50,7 +50,7 @@ describe('the budgets of a process', () => {
     expect({ ...BUDGETS, ...LIMITS }).toEqual(before)
   })
 
-  it('let everything go on with far too little', () => {
+  it('let every component make progress with far too little memory', () => {
     using _ = limitMemory(MIB, NODE)
     expect(Object.values(BUDGETS).filter((value) => !(Number.isInteger(value) && value > 0))).toEqual([])
     // One slot always stays free for other users.

@@ -7,4 +7,4 @@ it.each([
   ['http://ada:5%of%C3%A9-%FF@host', 'ada:5%ofé-%FF'],
   ['http://ada@host', 'ada:'],
   ['http://host', null],
-])('the login in %s', (url, login) => expect(credentialsInUrl(new URL(url))).toBe(login))
+])('reads the credentials in %s', (url, login) => expect(credentialsInUrl(new URL(url))).toBe(login))

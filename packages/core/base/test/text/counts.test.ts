@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { pluralize, listText } from '../../src/index.ts'
 
-it('one thing is counted as one', () =>
+it('a count of one uses the singular', () =>
   expect([pluralize(1, 'group'), pluralize(1_217, 'group')]).toEqual(['1 group', '1,217 groups']))
 
 it('the last item of a list follows "and"', () =>

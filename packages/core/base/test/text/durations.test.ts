@@ -29,9 +29,9 @@ describe('durations', () => {
     ['90 Seconds', 90_000],
     ['500ms', 500],
     ['PT1H', 3_600_000],
-  ])('people write %s', (text, duration) => expect(parseDuration(text)).toBe(duration))
+  ])('parses the user input %s', (text, duration) => expect(parseDuration(text)).toBe(duration))
 
-  it.each(['', '3', '3x', '3d later', 'd'])('%j is not what they write', (text) =>
+  it.each(['', '3', '3x', '3d later', 'd'])('rejects the user input %j', (text) =>
     expect(parseDuration(text)).toBeNaN(),
   )
 
@@ -64,11 +64,11 @@ describe('durations', () => {
     [1_500, '1500ms'],
     [90_000, '90s'],
     [48 * HOUR, '2d'],
-  ])('%d ms are %s in a program', (ms, text) =>
+  ])('%d ms has the literal %s', (ms, text) =>
     expect([durationLiteral(ms), parseDurationLiteral(text)]).toEqual([text, ms]),
   )
 
-  it.each(['', '5', '1 h', '1w', '1constructor'])('%j is not a duration in a program', (text) =>
+  it.each(['', '5', '1 h', '1w', '1constructor'])('%j is not a duration literal', (text) =>
     expect(parseDurationLiteral(text)).toBeNaN(),
   )
 })

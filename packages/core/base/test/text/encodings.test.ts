@@ -15,11 +15,11 @@ describe('decodeText', () => {
   it('reads other bytes as Latin-1, as Java does', () =>
     expect(decodeText(Buffer.from('Grün, café', 'latin1'))).toBe('Grün, café'))
 
-  it('reads nothing as nothing', () => expect(decodeText(new Uint8Array())).toBe(''))
+  it('decodes empty input as an empty string', () => expect(decodeText(new Uint8Array())).toBe(''))
 })
 
 describe('truncateText', () => {
-  it('leaves out what is too long, and characters that do not fit completely', () =>
+  it('truncates long text without splitting a character', () =>
     expect(['', 'abc', 'abcd', 'ab😀', 'a😀b'].map((text) => truncateText(text, 3))).toEqual([
       '',
       'abc',

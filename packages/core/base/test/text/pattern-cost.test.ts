@@ -20,7 +20,7 @@ test.each([
   expect(patternCost(text)).toBe(cost)
 })
 
-test('the cost of any text is found at once', () => {
+test('the cost of any pattern is computed quickly', () => {
   const parts = ['[', '[\\', '\\Q', '{1', '\\p{', '[[:', '[a', '[^]', '\\x{', '(', ')', 'a{1,', '\\']
   for (const one of parts) expect(patternCost(one.repeat(4096 / one.length))).toBeLessThan(210_000)
 })

@@ -36,14 +36,14 @@ describe('times', () => {
     '2026-01-00',
     '2026-01-31T25:00',
     '2026-01-31T12:30:05X',
-  ])('%j is no time', (text) => expect(parseDateTime(text, 'local')).toBeNaN())
+  ])('rejects %j', (text) => expect(parseDateTime(text, 'local')).toBeNaN())
 
   it('are shown with their zone', () => {
     expect(localText(Date.UTC(2026, 0, 31, 16, 0, 5))).toBe('2026-01-31T12:30:05-03:30')
     expect(localText(Date.UTC(2026, 6, 31, 15, 0, 5, 250))).toBe('2026-07-31T12:30:05.250-02:30')
   })
 
-  it('are shown as short as the present allows', () => {
+  it('are abbreviated relative to the current time', () => {
     const texts = [NOW_MS - HOUR, NOW_MS - 20 * HOUR, NOW_MS - 30 * 24 * HOUR, NOW_MS + 70 * 24 * HOUR]
     expect(texts.map((ms) => momentText(ms, NOW_MS))).toEqual(['13:32', 'Tue 18:32', '23 Nov', '3 Mar 2027'])
   })

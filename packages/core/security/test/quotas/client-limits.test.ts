@@ -14,7 +14,7 @@ const ORDER = [
 ] as const
 
 describe('the limit of a client', () => {
-  it('is the most specific one, and counts those together whom it names', () => {
+  it('comes from the most specific entry, and is shared by the clients that the entry names', () => {
     for (let from = 0; from < ORDER.length; from++) {
       const limits = new ClientLimits()
       ORDER.slice(from).forEach(({ entry: [user, clientId] }, at) => limits.set(user, clientId, from + at))

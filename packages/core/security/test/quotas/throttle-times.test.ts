@@ -8,12 +8,12 @@ const throttled = (sensors: readonly { readonly uses: readonly (readonly number[
   sensors.flatMap(({ uses }) => uses).filter(([, , waitMs]) => waitMs !== 0).length
 
 describe('the throttle times of Apache Kafka', () => {
-  it('are not all zero here', () => {
+  it('are not all zero in the fixtures', () => {
     expect(throttled(kafka.rate)).toBeGreaterThan(40)
     expect(throttled(kafka.tokens)).toBeGreaterThan(40)
   })
 
-  it.each(kafka.rate)('are those of a rate limited to $limit in $windows windows of $windowMs ms', (sensor) => {
+  it.each(kafka.rate)('are reproduced for a rate limit of $limit in $windows windows of $windowMs ms', (sensor) => {
     const rate = new UsageRate({ count: sensor.windows, lengthMs: sensor.windowMs }, sensor.uses[0]?.[0] ?? 0)
     const waits = sensor.uses.map(([atMs = 0, amount = 0]) => {
       rate.record(amount, atMs)
@@ -22,12 +22,15 @@ describe('the throttle times of Apache Kafka', () => {
     expect(waits).toEqual(sensor.uses)
   })
 
-  it.each(kafka.tokens)('are those of $limit changes a second in $windows windows of $windowMs ms', (sensor) => {
-    const bucket = new TokenBucket({ count: sensor.windows, lengthMs: sensor.windowMs })
-    const waits = sensor.uses.map(([atMs = 0, amount = 0]) => {
-      bucket.take(amount, sensor.limit, atMs)
-      return [atMs, amount, bucket.waitMs(sensor.limit, atMs)]
-    })
-    expect(waits).toEqual(sensor.uses)
-  })
+  it.each(kafka.tokens)(
+    'are reproduced for $limit mutations per second in $windows windows of $windowMs ms',
+    (sensor) => {
+      const bucket = new TokenBucket({ count: sensor.windows, lengthMs: sensor.windowMs })
+      const waits = sensor.uses.map(([atMs = 0, amount = 0]) => {
+        bucket.take(amount, sensor.limit, atMs)
+        return [atMs, amount, bucket.waitMs(sensor.limit, atMs)]
+      })
+      expect(waits).toEqual(sensor.uses)
+    },
+  )
 })

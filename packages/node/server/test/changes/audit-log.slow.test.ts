@@ -100,7 +100,7 @@ test('the oldest changes are dropped when too many wait, and the log says how ma
   expect(last?.fields).toMatchObject({ count: 3, from: '2026-01-31T12:00:00.000Z' })
 })
 
-test('a record that is refused for good does not hold up the others', async () => {
+test('a permanently rejected record does not block the others', async () => {
   const cluster = new FakeCluster()
   cluster.failure = new MillraceError('REQUEST_REFUSED', 'too large')
   cluster.changes.add(creationOf('a'))
@@ -111,7 +111,7 @@ test('a record that is refused for good does not hold up the others', async () =
   expect(cluster.sent.map(({ key }) => key)).toStrictEqual(['topic b'])
 })
 
-test('a node that ends says what it could not write', async () => {
+test('a stopping node logs what it could not write', async () => {
   const cluster = new FakeCluster()
   cluster.failure = UNAVAILABLE
   cluster.changes.add(creationOf('a'))
@@ -148,14 +148,14 @@ test('changes wait while the node cannot open the cluster, whatever the reason',
   expect(cluster.sent.map(({ key }) => key)).toStrictEqual(['topic a'])
 })
 
-test('a change that comes after the end is in the log', async () => {
+test("a change that arrives after shutdown is reported in the node's log", async () => {
   const cluster = new FakeCluster()
   await cluster.changes.stop()
   cluster.changes.add(creationOf('a'))
   expect(cluster.log.lines.at(-1)?.fields).toMatchObject({ count: 1 })
 })
 
-test('a node that ends says which changes it was writing', async () => {
+test('a stopping node logs the changes that were in flight', async () => {
   const cluster = new FakeCluster()
   let fail: (error: Error) => void = () => undefined
   const answer = new Promise<never>((_, reject) => (fail = reject))
@@ -181,7 +181,7 @@ test('large changes take no more memory than many small ones', async () => {
   expect(cluster.log.lines.at(-1)?.fields).toMatchObject({ count: 100 - cluster.sent.length })
 })
 
-test('a request may have changed any number of things', async () => {
+test('one request can cause any number of changes', async () => {
   const cluster = new FakeCluster()
   const names = Array.from({ length: 200_000 }, (_, at) => `t${at}`)
   cluster.changes.add(creationsOf(names))

@@ -3,7 +3,7 @@ import { AuthenticationFailures } from '@millrace/kafka-api'
 import { expect, test } from 'vitest'
 import { HttpAccess, HttpAuthenticator } from '../../src/http/access.ts'
 
-test('an address with too many wrong passwords has to wait, because each check takes a thread from the disks', async () => {
+test('an address with too many wrong passwords is throttled, because password checks share threads with disk I/O', async () => {
   let checks = 0
   const authenticator = {
     settings: { mechanisms: ['PLAIN'], verifyToken: null, failureDelayMs: 0 },

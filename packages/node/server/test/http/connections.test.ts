@@ -10,7 +10,7 @@ function socket(): StreamSocket {
   return new StreamSocket(stream)
 }
 
-test('a further connection always gets a slot, also if all others wait for answers', () => {
+test('a new connection always gets a slot, even if all others are waiting for responses', () => {
   const connections = new HttpConnections(memoryWorld({ name: 'n1' }), { connections: 3, answers: Infinity })
   const all = Array.from({ length: 5 }, socket)
   const [first, second, third, fourth, fifth] = all as [

@@ -76,37 +76,31 @@ test('a probe is answered while clients do not read their answers; other request
 test.each([
   ['its next request does not arrive', 'GET /livez HTTP/1.1\r\nx-long: '],
   ['it does not read the answer', 'GET /long HTTP/1.1\r\nhost: x\r\n\r\nGET /'],
-])(
-  'a connection is closed after 30 seconds if %s, also when it sends a byte from time to time',
-  async (_what, text) => {
-    const world = memoryWorld({ name: 'n1' })
-    const waiting = new Map<() => void, number>()
-    const after = (delayUs: number, run: () => void) => {
-      waiting.set(run, delayUs)
-      return { cancel: () => void waiting.delete(run) }
-    }
-    await start({ ...world, timers: { after, endOfTurn: (run) => world.timers.endOfTurn(run) } })
-    const socket = await open(text)
-    // Once this probe returns, the node has also read what the other connection sent earlier.
-    expect(await statusOf('/livez')).toBe(200)
-    const [[timeout, delayUs] = []] = waiting
-    expect(delayUs).toBe(30_000_000)
-    socket.write('a')
-    expect(await statusOf('/livez')).toBe(200)
-    expect([...waiting.keys()]).toEqual([timeout])
-    timeout?.()
-    socket.resume()
-    await once(socket, 'close')
-  },
-)
+])('a connection is closed after 30 seconds if %s, even if it sends a byte now and then', async (_what, text) => {
+  const world = memoryWorld({ name: 'n1' })
+  const waiting = new Map<() => void, number>()
+  const after = (delayUs: number, run: () => void) => {
+    waiting.set(run, delayUs)
+    return { cancel: () => void waiting.delete(run) }
+  }
+  await start({ ...world, timers: { after, endOfTurn: (run) => world.timers.endOfTurn(run) } })
+  const socket = await open(text)
+  // Once this probe returns, the node has also read what the other connection sent earlier.
+  expect(await statusOf('/livez')).toBe(200)
+  const [[timeout, delayUs] = []] = waiting
+  expect(delayUs).toBe(30_000_000)
+  socket.write('a')
+  expect(await statusOf('/livez')).toBe(200)
+  expect([...waiting.keys()]).toEqual([timeout])
+  timeout?.()
+  socket.resume()
+  await once(socket, 'close')
+})
 
 const hasIpv6 = Object.values(networkInterfaces()).some((all) => all?.some(({ family }) => family === 'IPv6'))
 
-test.skipIf(!hasIpv6)(
-  'a client has the same address on a port for IPv4 and IPv6, so that rules for it apply',
-  async () => {
-    await start(undefined, '::')
-    expect(await statusOf('/metrics')).toBe(200)
-    expect(callers).toEqual(['127.0.0.1'])
-  },
-)
+test.skipIf(!hasIpv6)('a client has the same address on a dual-stack port, so that its ACLs apply', async () => {
+  await start(undefined, '::')
+  expect(await statusOf('/metrics')).toBe(200)
+  expect(callers).toEqual(['127.0.0.1'])
+})

@@ -116,12 +116,12 @@ describe('a node with full disks', () => {
     })
   })
 
-  it('holds a rolling restart up while another node has space', () => {
+  it('blocks a rolling restart while another node has space', () => {
     expect(reasonsOf(status, cluster([FULL, {}]))).toEqual(['disk-full'])
     expect(reasonsOf(status, cluster([{}, {}], [2]))).toEqual(['catching-up', 'disk-full'])
   })
 
-  it('waits after a start for a replica that is behind only when its leader has space', () => {
+  it('waits for a lagging replica after startup only if its leader has space', () => {
     const health = new Health(1)
     expect(health.readiness(status, cluster([FULL, FULL], [2])).ready).toBe(true)
     expect(health.readiness(RUNNING, cluster([{}, {}], [2])).reasons).toMatchObject([{ reason: 'catching-up' }])

@@ -23,7 +23,7 @@ test('a topic that cannot be used is opened again by the next request', async ()
   expect(events).toStrictEqual(['open', 'open', 'current', 'close'])
 })
 
-test('a log that cannot be opened does not keep its registry from ending', async () => {
+test("a log that cannot be opened does not block the registry's shutdown", async () => {
   const log = new LazyLog(() => Promise.reject(new Error('two partitions')))
   const ignore = (): void => {}
   await log.start(ignore, ignore)

@@ -62,7 +62,7 @@ async function shownAt(port: number): Promise<string> {
   return fingerprint256 === NEW_FINGERPRINT ? 'new' : 'old'
 }
 
-test('all ports of a node show a renewed certificate, and its end is reported', async () => {
+test('all ports of a node present a renewed certificate, and its expiry is reported', async () => {
   const [kafka = 0, peer = 0, registry = 0, pages = 0, http = 0] = await freePorts(5)
   const { tls } = await start(kafka, peer, [
     `schema.registry.listener=127.0.0.1:${registry}`,
@@ -76,7 +76,7 @@ test('all ports of a node show a renewed certificate, and its end is reported', 
   expect(tls.certificates()).toEqual([{ listener: 'SASL_SSL', endMs: Date.parse(NEW_END) }])
 }, 120_000)
 
-test('keys that no port shows do not keep the old end in the metric', async () => {
+test('a certificate that no port presents does not keep its old expiry in the metric', async () => {
   const [kafka = 0, peer = 0] = await freePorts(2)
   const { node, tls } = await start(kafka, peer, [])
   await node.openCluster()

@@ -173,7 +173,7 @@ describe('a secure node', () => {
     return [response.statusCode, await text(response)]
   }
 
-  test('has a schema registry for the users of its listeners, who may do there what they may do with the topics', async () => {
+  test("applies its listeners' users and topic ACLs to its schema registry", async () => {
     await expect.poll(() => schema('', 'GET', '/readyz').catch(() => [])).toContain(200)
     expect(await schema('', 'GET')).toEqual([401, expect.stringContaining('Authenticate as')])
     expect(await schema('alice', 'POST', '/subjects/orders-value/versions')).toEqual([
@@ -238,7 +238,7 @@ test('a connection counts against the limits before its handshake', async () => 
   await node.stop()
 })
 
-test('what runs inside of a node can use the cluster once a missing file is there again', async () => {
+test('embedded services can use the cluster once a missing file is restored', async () => {
   const path = join(ca.directory, 'moved.pem')
   copyFileSync(keystore, path)
   const settings = { ...NODE, ...SECURITY, 'ssl.keystore.location': path, 'schema.registry.listener': '' }

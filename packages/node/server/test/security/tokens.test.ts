@@ -84,7 +84,7 @@ describe('the keys of an issuer', () => {
     ['something else', { status: 200, body: '{"error":"unknown tenant"}' }],
     ['a list of something else', { status: 200, body: '{"keys":["x"]}' }],
     ['nothing', null],
-  ])('stay in use while the place answers with %s, and are read again later', async (_what, bad) => {
+  ])('stay in use while the endpoint responds with %s, and are reloaded later', async (_what, bad) => {
     const [verify, log] = [verifier(), new MemoryLogger()]
     await verify(await one.token(), log)
     if (bad === null) {
@@ -103,7 +103,7 @@ describe('the keys of an issuer', () => {
     await expect(verify(await one.token(), log)).rejects.toThrow('key')
   })
 
-  test('that replace others are known at once, and the others count until the next regular reading', async () => {
+  test('are picked up immediately after a rotation, and the old ones stay valid until the next regular refresh', async () => {
     const verify = verifier()
     await verify(await one.token())
     publish(two.jwk)
@@ -124,7 +124,7 @@ describe('the keys of an issuer', () => {
     for (const key of [fresh, old]) expect(await verify(await key.token())).toMatchObject({ name: 'carol' })
   })
 
-  test('are not read for each token with an unknown key, but until there are some', async () => {
+  test('are not reloaded for every token with an unknown key, unless none are loaded yet', async () => {
     const verify = verifier()
     answer = { status: 500, body: '' }
     await expect(verify(await one.token())).rejects.toThrow('cannot be read from http://127.0.0.1')

@@ -104,7 +104,7 @@ test('a stuck process holds one chunk per connection, and is replaced after ten 
   expect(world.log.lines[0]).toMatchObject({ level: 'error', fields: { services: ['echo'], reason: 'unresponsive' } })
 })
 
-test('the silence of a slow start does not count against the process once it runs', async () => {
+test('a slow startup does not count toward the watchdog timeout once the process runs', async () => {
   const { processes, connect, pass } = await supervise('slow')
   await connect()
   await settle()
@@ -137,16 +137,19 @@ test('restarts back off, connections fail fast meanwhile, and a stable minute re
   expect(delays).toStrictEqual([0, 1, 2, 4, 8, 16, 30, 30, 0])
 })
 
-test.each(['stuck', 'crashed'])('a stop ends although the process is %s, and starts no other', async (state) => {
-  const { supervisor, processes, connect, echo, pass } = await supervise()
-  await echo()
-  if (state === 'stuck') processes[0]!.isStuck = true
-  else processes[0]!.crash()
-  await Promise.all([supervisor.stop(), pass(2)])
-  await pass(60)
-  expect(processes).toMatchObject([{ isKilled: true }])
-  await expect(connect()).rejects.toThrow('refused')
-})
+test.each(['stuck', 'crashed'])(
+  'stopping completes although the process is %s, and launches no new process',
+  async (state) => {
+    const { supervisor, processes, connect, echo, pass } = await supervise()
+    await echo()
+    if (state === 'stuck') processes[0]!.isStuck = true
+    else processes[0]!.crash()
+    await Promise.all([supervisor.stop(), pass(2)])
+    await pass(60)
+    expect(processes).toMatchObject([{ isKilled: true }])
+    await expect(connect()).rejects.toThrow('refused')
+  },
+)
 
 test('a service that cannot start is reported once with its fix, and gives up its port', async () => {
   const { errors, connect, echo, pass } = await supervise('broken')

@@ -78,7 +78,7 @@ it('finds a swallowed error', async () => {
   expect(outcomes(await check('swallowed', { scenarios: ['reject-output'] }))).toEqual(['reject-output failed'])
 })
 
-it('finds a service that cannot start after a crash, and calls no record lost', async () => {
+it('finds a service that cannot start after a crash, and reports no record as lost', async () => {
   const { finding } = (await check('lock', { scenarios: ['kill-before-commit'] })).runs.at(-1) ?? {}
   expect(finding?.summary).toMatch(/exited with code 1, also after 5 restarts[^]*locked/)
   expect(finding?.differences).toEqual([])

@@ -85,7 +85,7 @@ it.each<[readonly string[], (run: number) => Result]>([
   expect(suggestIgnore(expecting([resultOf(1)]), [resultOf(2)])).toEqual(rules)
 })
 
-it('never takes scenarios that were not exercised for passed', () => {
+it('never treats unexercised scenarios as passed', () => {
   const [passed, skipped] = [{ outcome: 'passed' }, { outcome: 'not exercised' }] as const
   expect(conclude([skipped], { needsAll: false }).verdict).toBe('inconclusive')
   expect(conclude([passed, skipped], { needsAll: true }).verdict).toBe('inconclusive')

@@ -118,7 +118,7 @@ describe('the admin', () => {
     expect(cluster.count(CreateTopicsApi)).toBe(3)
   })
 
-  it('lets a client use a partition that was added after it has asked for the topic', async () => {
+  it("lets a client use a partition that was added after it cached the topic's metadata", async () => {
     await using cluster = await FakeCluster.start()
     const { partitions } = cluster.topic(TOPIC)
     const grow = () => partitions.push({ leader: 1, epoch: 0, start: 0, batches: [] })
@@ -158,7 +158,7 @@ describe('the admin', () => {
     await admin.deleteTopic(TOPIC)
   })
 
-  it('does not delete the next topic of the name when the answer was lost', async () => {
+  it('does not delete a recreated topic when it retries after a lost response', async () => {
     await using cluster = await FakeCluster.start()
     const { topicId } = cluster.topic(TOPIC)
     cluster.script(DeleteTopicsApi, () => {
@@ -174,7 +174,7 @@ describe('the admin', () => {
     expect(cluster.count(DeleteTopicsApi)).toBe(2)
   })
 
-  it('deletes the present topic, although a broker still names the one before when the answer is lost', async () => {
+  it('deletes the current topic after a lost response, although a broker still reports its predecessor', async () => {
     await using cluster = await FakeCluster.start(2)
     const { topicId: before } = cluster.topic(TOPIC)
     const { topicId } = cluster.topic(TOPIC)
@@ -195,7 +195,7 @@ describe('the admin', () => {
     expect(cluster.count(DeleteTopicsApi)).toBe(2)
   })
 
-  it('deletes no topic that nobody knew when the first request was sent', async () => {
+  it('does not delete a topic that was unknown when the first request was sent', async () => {
     await using cluster = await FakeCluster.start()
     cluster.script(DeleteTopicsApi, () => {
       cluster.topic(TOPIC)
@@ -205,7 +205,7 @@ describe('the admin', () => {
     expect(cluster.count(DeleteTopicsApi)).toBe(1)
   })
 
-  it('has raised the number of partitions, although a broker does not know them yet when the answer is lost', async () => {
+  it('reports added partitions as a success after a lost response, although a broker does not know them yet', async () => {
     await using cluster = await FakeCluster.start()
     const { partitions } = cluster.topic(TOPIC)
     cluster.script(CreatePartitionsApi, () => {
@@ -218,7 +218,7 @@ describe('the admin', () => {
     await expect(cluster.client().admin.createPartitions(TOPIC, 2)).resolves.toBeUndefined()
   })
 
-  it('raises the number of partitions, also when the answer was lost', async () => {
+  it('adds partitions even if the response was lost', async () => {
     await using cluster = await FakeCluster.start()
     const topic = cluster.topic(TOPIC)
     const answer = (errorCode: number) => ({

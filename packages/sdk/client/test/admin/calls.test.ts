@@ -54,7 +54,7 @@ function codes({ outcomes }: BatchError): readonly (string | null)[] {
 }
 
 describe('a call with several items', () => {
-  it('is repeated for those with temporary errors, and has a result for each', async () => {
+  it('retries the items with temporary errors, and returns a result for each item', async () => {
     await using cluster = await FakeCluster.start()
     const requested: string[][] = []
     const answers = [{ a: 0, b: ErrorCode.NOT_CONTROLLER, c: ErrorCode.INVALID_CONFIG }, { b: 0 }]
@@ -74,7 +74,7 @@ describe('a call with several items', () => {
     expect(error.fix).toContain('Correct the setting')
   })
 
-  it('succeeds if its answer was lost and the repetition finds the changes made', async () => {
+  it('succeeds if its response was lost and the retry finds the changes applied', async () => {
     await using cluster = await FakeCluster.start()
     cluster.script(CreateTopicsApi, () => {
       cluster.topic('a')
@@ -97,7 +97,7 @@ describe('a call with several items', () => {
     expect(codes(error)).toEqual(['TOPIC_ALREADY_EXISTS'])
   })
 
-  it('has the error that has ended it, not a temporary one from before', async () => {
+  it('reports the final error, not an earlier temporary one', async () => {
     await using cluster = await FakeCluster.with('a')
     const partitionResult = [{ partitionId: 0, errorCode: ErrorCode.NOT_CONTROLLER, errorMessage: null }]
     const answer = { throttleTimeMs: 0, errorCode: 0, replicaElectionResults: [{ topic: 'a', partitionResult }] }
@@ -107,7 +107,7 @@ describe('a call with several items', () => {
     expect(codes(await batchError(electing))).toEqual(['CLUSTER_AUTHORIZATION_FAILED'])
   })
 
-  it('deletes no records of the next topic of the name when the answer was lost', async () => {
+  it('deletes no records of a recreated topic after a lost response', async () => {
     await using cluster = await FakeCluster.with('a')
     const topics = [{ name: 'a', partitions: [{ partitionIndex: 0, lowWatermark: 1, errorCode: 0 }] }]
     cluster.script(DeleteRecordsApi, () => (cluster.topic('a'), 'close'))
@@ -117,7 +117,7 @@ describe('a call with several items', () => {
     expect(cluster.count(DeleteRecordsApi)).toBe(1)
   })
 
-  it('has the answers of the brokers that run when another does not answer', async () => {
+  it('returns the results of responsive brokers when another broker does not respond', async () => {
     await using cluster = await FakeCluster.start(2)
     cluster.script(
       DescribeLogDirsApi,
@@ -147,8 +147,8 @@ type LimitedCall = readonly [
   begin: (admin: Client['admin'], limits: CallOptions) => Promise<unknown>,
 ]
 
-describe('the limits of a call', () => {
-  it('end it when the signal is aborted, with the reason as cause, and without another attempt', async () => {
+describe('the signal and timeout of a call', () => {
+  it('end the call on abort, with the reason as cause and without another attempt', async () => {
     await using cluster = await FakeCluster.start()
     const { admin } = cluster.client()
     const controller = new AbortController()
@@ -168,7 +168,7 @@ describe('the limits of a call', () => {
     ['deletes records', MetadataApi, DeleteRecordsApi, (admin, limits) => admin.deleteRecords('orders', 0, 0, limits)],
     ['deletes a group', FindCoordinatorApi, DeleteGroupsApi, (admin, limits) => admin.groups.delete('b', limits)],
   ] as readonly LimitedCall[])(
-    'end one that %s, so that it changes nothing later',
+    'end a call that %s, so that it changes nothing later',
     async (_what, request, change, begin) => {
       await using cluster = await FakeCluster.with('orders')
       const { admin } = cluster.client()
@@ -183,7 +183,7 @@ describe('the limits of a call', () => {
     },
   )
 
-  it('end one that still looks for its partitions or a broker', async () => {
+  it('end a call that is still looking up its partitions or a broker', async () => {
     await using cluster = await FakeCluster.start()
     const { admin } = cluster.client()
     cluster.script(MetadataApi, () => 'silence', ALWAYS)
@@ -192,7 +192,7 @@ describe('the limits of a call', () => {
       await expect(within<unknown>(2_000, call())).rejects.toBeInstanceOf(TimeoutError)
   })
 
-  it('end it after a time, and the connection remains', async () => {
+  it('time out the call without closing the connection', async () => {
     await using cluster = await FakeCluster.start()
     const { admin } = cluster.client({ requestTimeoutMs: 60_000, retryTimeoutMs: 60_000 })
     cluster.script(MetadataApi, () => 'silence')
@@ -207,7 +207,7 @@ describe('the limits of a call', () => {
 })
 
 describe('the admin', () => {
-  it('sends settings of a broker to it, and others to the controller', async () => {
+  it('sends broker settings to that broker, and other settings to the controller', async () => {
     await using cluster = await FakeCluster.start(2)
     const requested: string[] = []
     cluster.script(
@@ -241,7 +241,7 @@ describe('the admin', () => {
     expect(outcomes).toEqual([expect.any(Error), false, true])
   })
 
-  it('refuses an unknown name without which a change would concern more, or do the opposite', async () => {
+  it('rejects an unknown option if ignoring it would widen or reverse the change', async () => {
     await using cluster = await FakeCluster.start()
     const { acls, groups } = cluster.client({ retryTimeoutMs: 0 }).admin
     for (const api of [CreateAclsApi, DeleteAclsApi, FindCoordinatorApi] as Api[]) cluster.script(api, () => 'close')
@@ -299,7 +299,7 @@ describe('the admin', () => {
 it.each([
   ['a description', (client: Client) => client.admin.describeTopic('old')],
   ['the look-up of a deletion', (client: Client) => client.admin.deleteTopic('old')],
-])('%s does not end a slow change behind which it waits', async (_what, call) => {
+])('%s does not abort a slow change that is ahead of it', async (_what, call) => {
   await using cluster = await FakeCluster.with('old')
   const client = cluster.client()
   const responses = [{ name: 'old', topicId: ZERO_UUID, errorCode: 0, errorMessage: null }]

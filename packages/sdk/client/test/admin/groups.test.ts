@@ -84,7 +84,7 @@ function older(cluster: FakeCluster, versions: Readonly<Record<number, number>>)
 const OFFSET = { topic: TOPIC, partition: 0, offset: 7 }
 
 describe('the group admin', () => {
-  it('has the offsets of a group, although the coordinator of another one is not told', async () => {
+  it("returns a group's offsets although another group's coordinator lookup fails", async () => {
     await using cluster = await FakeCluster.start()
     const none = { nodeId: 0, host: '', port: 0, errorCode: 0, errorMessage: null }
     const coordinators = [{ ...none, key: 'secret', errorCode: ErrorCode.GROUP_AUTHORIZATION_FAILED }]
@@ -351,7 +351,7 @@ describe('the group admin', () => {
     expect(cluster.count(ConsumerGroupDescribeApi)).toBe(2)
   })
 
-  it('reads what the members of a classic group tell each other, and nothing of a group that does not exist', async () => {
+  it('returns the protocol data of classic group members, and nothing for a missing group', async () => {
     await using cluster = await FakeCluster.start()
     coordinate(cluster, () => 1)
     const member = { groupInstanceId: null, clientId: 'c', clientHost: '/h', memberAssignment: Buffer.alloc(0) }

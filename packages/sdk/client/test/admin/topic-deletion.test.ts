@@ -22,7 +22,7 @@ describe('the deletion of a topic', () => {
   it.each([
     ['the controller has changed', answer(ErrorCode.NOT_CONTROLLER)],
     ['the connection was closed', 'close'],
-  ] as const)('is repeated when %s, although no broker has answered the first question', async (_why, refusal) => {
+  ] as const)('is retried when %s, although no broker answered the initial lookup', async (_why, refusal) => {
     await using cluster = await FakeCluster.with(TOPIC, 1, 3)
     cluster.script(MetadataApi, () => 'close', 6)
     cluster.script(DeleteTopicsApi, () => refusal)
@@ -31,7 +31,7 @@ describe('the deletion of a topic', () => {
     expect(cluster.topics.has(TOPIC)).toBe(false)
   })
 
-  it('fails for a topic that does not exist, also when no broker has answered the first question', async () => {
+  it('fails for a missing topic, even if no broker answered the initial lookup', async () => {
     await using cluster = await FakeCluster.start()
     cluster.script(MetadataApi, () => 'close', 2)
     deleteWhenAsked(cluster)

@@ -41,7 +41,7 @@ function answer(cluster: FakeCluster, topics: readonly ReturnType<typeof topic>[
   cluster.script(DescribeTopicPartitionsApi, () => ({ throttleTimeMs: 0, topics: [...topics], nextCursor }))
 }
 
-it('lists each topic whole, also if it begins on one page and ends on another', async () => {
+it('lists a topic completely even if it spans two pages', async () => {
   await using cluster = await FakeCluster.start()
   answer(cluster, [topic('a', [0]), topic('b', [0, 1])], ['b', 2])
   answer(cluster, [topic('b', [2, 3])], ['b', 4])
@@ -57,7 +57,7 @@ it('leaves out a topic that was replaced between two pages', async () => {
   expect(await pagesOf(cluster.client())).toEqual(['a 1', 'c 1'])
 })
 
-it('leaves out the replaced topic also if it goes on for several pages', async () => {
+it('omits a replaced topic even if it spans several pages', async () => {
   await using cluster = await FakeCluster.start()
   answer(cluster, [topic('b', [0, 1])], ['b', 2])
   answer(cluster, [topic('b', [2, 3], OTHER_ID)], ['b', 4])

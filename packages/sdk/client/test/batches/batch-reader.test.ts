@@ -73,7 +73,7 @@ it('a read asks for less while other requests leave only a part of the quota', a
   expect(Buffer.from(bytes).includes('late')).toBe(true)
 })
 
-it('an answer names the epoch of the leader that gave it', async () => {
+it('a response includes the epoch of the leader that served it', async () => {
   await using cluster = await FakeCluster.start()
   const { topicId } = cluster.topic('t')
   cluster.write('t', 0, 'one')

@@ -75,7 +75,7 @@ async function runSeed(seed: number): Promise<void> {
   }
 }
 
-it('a client finds leaders and coordinators beside a broker that fails in any way, and never goes back to older metadata', async () => {
+it('a client finds leaders and coordinators despite a failed broker, and never reverts to older metadata', async () => {
   for (let seed = 1; seed <= SEEDS; seed++) expect(await runSeed(seed).catch(String), `seed ${seed}`).toBeUndefined()
 }, 120_000)
 
@@ -122,7 +122,7 @@ describe('a client', () => {
     await expect(model.within(120_000, workOf(model.client([1])).atLeader())).resolves.toHaveLength(1)
   })
 
-  it('returns to a topic that it took for a former one when no broker names another', async () => {
+  it('accepts a topic ID that it considered outdated if no broker reports another', async () => {
     const model = new ModelCluster([1])
     const client = model.client([1])
     const idAfter = async (generation: number, ms: number): Promise<string | undefined> => {
@@ -160,7 +160,7 @@ describe('a client', () => {
     await expect(model.within(SOON_MS, Promise.all([slow, found]))).resolves.toMatchObject([{ errorCode: 0 }, 'found'])
   })
 
-  it('gives a request without an answer up when the broker does not read it', async () => {
+  it('gives up a request that expects no response if the broker does not read it', async () => {
     const model = new ModelCluster([1])
     const pool = new ConnectionPool(model.client([1], { requestTimeoutMs: 2_000 }).options)
     const connection = await model.within(SOON_MS, pool.connect({ host: 'model', port: 1 }))

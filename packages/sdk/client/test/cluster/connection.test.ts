@@ -103,7 +103,7 @@ describe('a connection', () => {
     await expect(within(10_000, client.admin.listTopics())).rejects.toThrow(/authentication to .* requestTimeoutMs/)
   })
 
-  it('is opened only now and then to a broker that closes it, however many partitions need it', async () => {
+  it('backs off from a broker that keeps closing it, however many partitions need it', async () => {
     await using cluster = await FakeCluster.start(2)
     const { partitions } = cluster.topic(TOPIC, 200)
     for (const partition of partitions) partition.leader = 2
@@ -117,7 +117,7 @@ describe('a connection', () => {
     expect(attempts).toBeLessThan(30)
   })
 
-  it('stays when the answer has come while the process was paused', async () => {
+  it('stays open if the response arrived during a process pause', async () => {
     await using cluster = await FakeCluster.with(TOPIC)
     const producer = cluster.client().producer({ acks: 1, requestTimeoutMs: 1 })
     await producer.send({ topic: TOPIC, value: 'first' })

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest'
 import { IdleNames } from '../../src/cluster/idle-names.ts'
 import { MetadataCache, type MetadataTopic } from '../../src/cluster/metadata-cache.ts'
 
-it('a name is forgotten once when it has been idle, and never while it is used', () => {
+it('an idle name is evicted once, and a name in use never', () => {
   const forgotten: string[] = []
   const names = new IdleNames(100, (name) => forgotten.push(name))
   names.touch('gone', 0)
@@ -12,7 +12,7 @@ it('a name is forgotten once when it has been idle, and never while it is used',
   expect(forgotten).toEqual(['gone'])
 })
 
-it('a client keeps nothing of a topic for which it has not asked for days', () => {
+it('a client forgets a topic that it has not used for days', () => {
   let nowMs = 0
   const topics = new MetadataCache({ now: () => nowMs })
   const learn = (name: string, errorCode: number = ErrorCode.NONE): unknown =>

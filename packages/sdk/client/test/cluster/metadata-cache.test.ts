@@ -211,7 +211,7 @@ describe('the position in a topic', () => {
     expect(seen).toEqual(['a', 'b', 'c', 'd', 'e'])
   })
 
-  it('is that of the group when the first broker that is asked does not know the topic yet', async () => {
+  it('is the committed offset even if the first broker does not know the topic yet', async () => {
     await using cluster = await FakeCluster.with(TOPIC)
     cluster.write(TOPIC, 0, 'a', 'b', 'c', 'd')
     ScriptedGroup.on(cluster).committed.set(`${TOPIC}/0`, 2)

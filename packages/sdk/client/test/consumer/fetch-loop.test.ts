@@ -47,7 +47,7 @@ describe.each(Object.entries(WAYS))('%s', (_, read) => {
     expect(seen).toEqual(['0/0', '1/0', '0/1', '0/2', '0/3', '0/4'])
   })
 
-  it('that works synchronously leaves the event loop turns for heartbeats and commits', async () => {
+  it('yields to the event loop for heartbeats and commits even if it is synchronous', async () => {
     await using cluster = await FakeCluster.with(TOPIC)
     fill(cluster, 1, 500)
     ScriptedGroup.on(cluster)
@@ -137,7 +137,7 @@ describe('prefetchBytes', () => {
   })
 })
 
-it('a consumer does not take the leader of a deleted topic for that of the next one', async () => {
+it("a consumer does not use a deleted topic's leader for the recreated topic", async () => {
   await using cluster = await FakeCluster.with(TOPIC, 1, 2)
   const client = cluster.client()
   cluster.script(FetchApi, async ({ request }) => {

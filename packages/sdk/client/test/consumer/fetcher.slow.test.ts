@@ -15,7 +15,7 @@ const ALWAYS = Number.POSITIVE_INFINITY
 /** The default of `max.message.bytes`. */
 const MAX_BYTES = 1_048_588
 
-describe('a consumer goes on', () => {
+describe('a consumer continues', () => {
   it('with the other partitions while one has no leader, and then with that one', async () => {
     await using cluster = await FakeCluster.start()
     const [, leaderless] = cluster.topic(TOPIC, 2).partitions
@@ -44,7 +44,7 @@ describe('a consumer goes on', () => {
     expect(seen).toEqual([0, 1])
   })
 
-  it('with a new partition at its first record, also when that is not 0 any more', async () => {
+  it('at the first record of a new partition, even if its offset is not 0', async () => {
     await using cluster = await FakeCluster.start()
     const { partitions } = cluster.topic(TOPIC)
     cluster.write(TOPIC, 0, 'a')
@@ -243,7 +243,7 @@ describe('a consumer after errors', () => {
     expect(latest.position[0]?.offset).toBe(30)
   })
 
-  it('still reads up to the given offset after it has continued elsewhere, although the log is shorter then', async () => {
+  it('still reads up to the given offset after a reset, although the log is now shorter', async () => {
     await using cluster = await FakeCluster.start()
     const partition = cluster.topic(TOPIC).partitions[0] as { start: number; batches: Buffer[] }
     fill(cluster, 2, 10)
@@ -257,7 +257,7 @@ describe('a consumer after errors', () => {
     expect(read).toEqual(numbered(15, 10))
   })
 
-  it('reads the partitions that there are when it starts, whatever its client knows', async () => {
+  it('reads all partitions that exist at its start, even if the cached metadata is stale', async () => {
     await using cluster = await FakeCluster.start()
     const { partitions } = cluster.topic(TOPIC)
     fill(cluster, 1, 1)

@@ -165,7 +165,7 @@ describe.each(Object.entries(READERS))('%s', (_, read) => {
     expect(value.requests).toEqual(['1', '2'])
   })
 
-  it('loads again after an error that may pass, and gives no record up for it', async () => {
+  it('retries loading after a temporary error, and skips no record', async () => {
     await using cluster = await start(['1:a', '1:b'])
     const value = new Schemas()
     value.failures.push(new TypeError('fetch failed'), Object.assign(new Error('overloaded'), { retriable: true }))
@@ -233,7 +233,7 @@ describe.each(Object.entries(READERS))('%s', (_, read) => {
 describe('a consumer during an outage of the registry', () => {
   const read = READERS['the handler of a member'] as (typeof READERS)[string]
 
-  it('waits if its format has got an answer with an earlier consumer', async () => {
+  it('waits if its format has already reached the registry for an earlier consumer', async () => {
     await using cluster = await start(['1:a'])
     const value: Schemas = Object.assign(new Schemas(), { missing: '2' })
     const client = cluster.client()

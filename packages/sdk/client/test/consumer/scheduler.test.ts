@@ -47,7 +47,7 @@ function takeAll(scheduler: Scheduler, nowMs: number): readonly Task[] {
 }
 
 describe('the scheduler', () => {
-  it('does not repeat a failed record after its partition has gone on elsewhere', () => {
+  it('does not retry a failed record after its partition has moved to another position', () => {
     const { scheduler, cursors } = schedulerOf('partition', 1)
     const [cursor] = cursors as [Cursor]
     fill(scheduler, cursor, 1)

@@ -16,7 +16,7 @@ it.each([{}, { until: 'end' as const }])(
   },
 )
 
-it('an outage between two reports of an unknown topic does not count as time for which it was deleted', async () => {
+it('an outage between two unknown-topic errors does not count toward the deletion timeout', async () => {
   await using cluster = await FakeCluster.with(TOPIC)
   cluster.write(TOPIC, 0, 'a')
   const partitions = [fetched(0, ErrorCode.UNKNOWN_TOPIC_ID)]

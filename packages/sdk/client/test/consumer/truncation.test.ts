@@ -85,7 +85,7 @@ describe('a consumer without a group whose log is truncated and grows beyond its
     expect(await read(cluster, log, { onOutOfRange })).toEqual(['kept', 'lost 1', 'lost 2', 'new 1', 'new 2', 'new 3'])
   })
 
-  it('goes back to the start of its last epoch if the new leader has never had that', async () => {
+  it('rewinds to the start of its last epoch if the new leader never had that epoch', async () => {
     await using cluster = await FakeCluster.with(TOPIC)
     const log = new EpochLog(cluster).elect(0, 'kept', 'unread')
     const { batches } = cluster.partition(TOPIC, 0)

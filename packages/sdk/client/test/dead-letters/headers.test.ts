@@ -56,7 +56,7 @@ test("Spring's dead letter has binary numbers, and its error is the cause of the
   })
 })
 
-test('of a record that failed twice in Spring, the second failure is read and only its headers are removed', () => {
+test('for a record that failed twice in Spring, only the second failure is read and its headers removed', () => {
   expect(read(GOLDEN.springTwice)).toMatchObject({
     origin: 'orders-retry',
     originPartition: 0,
@@ -94,7 +94,7 @@ test('the newest failure is read, whichever writers came before it', () => {
     }
 })
 
-test("a stream's dead letter loses the key that stood in for a missing one, and may lack its payload or origin", () => {
+test("a stream's dead letter drops its substitute key, and may lack its payload or origin", () => {
   const step: Pairs = [
     ['millrace-step', 'parse'],
     ['millrace-error', 'bad'],
@@ -148,7 +148,7 @@ test.each([
   expect(failedWith(one).cause).toBe(failedWith(other).cause)
 })
 
-test('apostrophes do not hide what tells causes apart', () => {
+test('text between apostrophes still distinguishes causes', () => {
   expect(failedWith("can't read, won't retry").cause).not.toBe(failedWith("can't write, won't retry").cause)
 })
 

@@ -66,7 +66,7 @@ describe('a partition whose offset a transaction is about to commit', () => {
 })
 
 describe('a member that the group removes while it gives a partition up', () => {
-  it('reads its next partitions although a record of the old one is still being handled, and calls no onRevoke for that', async () => {
+  it('reads its new partitions while a record of the lost one is in progress, and skips onRevoke for it', async () => {
     await using cluster = await FakeCluster.with(TOPIC, 2)
     const group = ScriptedGroup.on(cluster)
     cluster.write(TOPIC, 0, 'slow')
@@ -99,7 +99,7 @@ describe('a member that the group removes while it gives a partition up', () => 
 })
 
 describe('a handler whose partition is being given up', () => {
-  it('can still pause it, and go back to a record, at which the next member begins', async () => {
+  it('can still pause it, and seek back to the record at which the next member starts', async () => {
     await using cluster = await FakeCluster.with(TOPIC, 2)
     cluster.write(TOPIC, 0, 'a', 'b')
     const group = ScriptedGroup.on(cluster)
@@ -120,7 +120,7 @@ describe('a handler whose partition is being given up', () => {
 })
 
 describe('a member that is closed while the program gives a partition up', () => {
-  it('asks the program once for each partition, and waits for it', async () => {
+  it('calls onRevoke once per partition, and waits for it', async () => {
     await using cluster = await FakeCluster.with(TOPIC, 2)
     const group = ScriptedGroup.on(cluster)
     const revoked: number[] = []
@@ -149,7 +149,7 @@ describe('a member that is closed while the program gives a partition up', () =>
 })
 
 describe('records of paused partitions', () => {
-  it('leave memory for those of others, and come when the partition goes on', async () => {
+  it('leave memory for other partitions, and are delivered after resume', async () => {
     await using cluster = await FakeCluster.with(TOPIC, 3)
     ScriptedGroup.on(cluster)
     const names = ['a', 'b', 'c', 'd', 'e', 'f']

@@ -71,7 +71,7 @@ describe('a loop that ends in the last batch before the marker of a transaction'
 })
 
 describe('a run that is closed', () => {
-  it('handles the records that others have overtaken, so that none comes again', async () => {
+  it('handles the records that later ones have overtaken, so that none is redelivered', async () => {
     await using cluster = await FakeCluster.with(TOPIC)
     const group = ScriptedGroup.on(cluster)
     const { consumer, handled, finish } = await overtake(cluster)
@@ -81,7 +81,7 @@ describe('a run that is closed', () => {
     expect(group.committed.get(`${TOPIC}/0`)).toBe(3)
   })
 
-  it('begins none of them after half of its time, and keeps the rest for the commit', async () => {
+  it('starts no overtaken record after half of its timeout, leaving time to commit', async () => {
     await using cluster = await FakeCluster.with(TOPIC)
     const group = ScriptedGroup.on(cluster)
     const { consumer, handled, finish } = await overtake(cluster)

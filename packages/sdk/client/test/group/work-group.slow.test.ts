@@ -126,7 +126,7 @@ describe('a member of a work group', () => {
     await expect.poll(() => parts).toEqual([])
   })
 
-  it('loses its parts after a process pause that is shorter than its session, but longer than a rebalance waits', async () => {
+  it('loses its parts after a process pause between the rebalance timeout and the session timeout', async () => {
     await group.close()
     await join({ sessionTimeoutMs: 10 * SESSION_MS, rebalanceTimeoutMs: SESSION_MS })
     const isHeld = group.lease()
@@ -134,7 +134,7 @@ describe('a member of a work group', () => {
     expect(isHeld()).toBe(false)
   })
 
-  it('knows right after a process pause that its parts are lost, also when it has them again', async () => {
+  it('knows right after a process pause that its parts were lost, even if it has regained them', async () => {
     const before = group.lease()
     await passWithHeartbeats()
     expect(before()).toBe(true)
@@ -176,7 +176,7 @@ describe('a member of a work group', () => {
     expect(parts).toEqual([])
   })
 
-  it('waits at its end for a part that is stopping already, and does not stop it again', async () => {
+  it('waits at close for a part that is already stopping, and does not stop it again', async () => {
     await group.close()
     const ended = Promise.withResolvers<void>()
     const stopped: number[] = []
@@ -199,7 +199,7 @@ describe('a member of a work group', () => {
     expect([stopped, wasHeld]).toEqual([[1, 0], true])
   })
 
-  it('ends in time with its client although a part does not end', async () => {
+  it('closes in time with its client although a part does not stop', async () => {
     const client = cluster.client()
     let started = 0
     let dropped = 0

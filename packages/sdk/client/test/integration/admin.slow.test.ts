@@ -95,7 +95,7 @@ describe('topics', () => {
     expect(await codesOf(admin.describeTopics([three]))).toEqual(['UNKNOWN_TOPIC_OR_PARTITION'])
   })
 
-  it('get new partitions on certain brokers, new leaders, and other replicas', async () => {
+  it('can get new partitions on chosen brokers, new leaders and new replicas', async () => {
     const topic = await newTopic(1)
     const brokers = (await admin.describeCluster()).brokers.map(({ id }) => id)
     const [first, last] = [brokers[0] as number, brokers.at(-1) as number]
@@ -138,7 +138,7 @@ describe('records', () => {
     expect(await admin.partitionOffsets(both, 'earliest')).toEqual([2, 3])
   })
 
-  it('have producers', async () => {
+  it('have their producers described', async () => {
     const topic = await newTopic(1)
     expect(await admin.producers(topic, 0)).toEqual([])
     await write(topic, 3)
@@ -293,7 +293,7 @@ describe('the cluster', () => {
   const change = { entity, quotas: { producer_byte_rate: 1_000_000, consumer_byte_rate: null } }
   const credential = { user: newName(), mechanism: 'SCRAM-SHA-512', password: 'secret' } as const
 
-  it('limits clients', async () => {
+  it('manages client quotas', async () => {
     await admin.quotas.alter([change])
     const quotas = { producer_byte_rate: 1_000_000 }
     await expect.poll(() => admin.quotas.list({ user: entity.user })).toEqual([{ entity, quotas }])

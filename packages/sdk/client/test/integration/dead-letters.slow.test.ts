@@ -102,7 +102,7 @@ test('a run also stops exactly at a rejected record that it could not predict', 
   expect(await recordsOf(origin, { committedOnly: false })).toHaveLength(2)
 })
 
-test('records that fit the origin one by one are written once, also for a queue that reads aborted records', async () => {
+test('records that fit the origin only individually are written once, even for a queue that reads aborted records', async () => {
   const [origin, dead] = [await newTopic(2, { 'max.message.bytes': '8000' }), await newTopic()]
   const letters = Array.from({ length: 1_100 }, (_, at) => {
     const own = randomBytes(at < 1_000 ? 1 : at % 40 === 0 ? 7_000 : 1_500)
@@ -124,7 +124,7 @@ test('a run that is stopped commits the records that it has written', async () =
   expect(await recordsOf(origin, { committedOnly: false })).toHaveLength(2)
 })
 
-test('an error selects its dead letters as a table shows it: on one line, escaped and shortened', async () => {
+test('dead letters can be selected by their error as a table shows it: on one line, escaped and shortened', async () => {
   const dead = await newTopic()
   await client.producer().send(letter(dead, 'orders', 'a', `Invalid order:\n  \x1b[1mtotal ${'x'.repeat(600)}`))
   const [listed] = (await deadLetters.list(dead)).causes
@@ -170,7 +170,7 @@ test('aborted dead letters, and those that arrive during a run, are not sent', a
   expect(await valuesOf(origin)).toEqual(['a', 'b'])
 })
 
-test('a recreated dead letter topic may be a copy whatever its timestamps say, until its old progress is deleted', async () => {
+test('a recreated dead letter topic is treated as a possible copy, whatever its timestamps, until its old progress is deleted', async () => {
   const { origin, dead } = await failed(['old'])
   await deadLetters.sendBack(dead, { origin })
   // A copy's timestamps can be later than the last run, if they were reassigned or that run's clock was behind.
@@ -218,7 +218,7 @@ test('a new dead letter is sent back if a failover has lost the one that had its
   expect(await send()).toMatchObject({ sent: 0, skipped: { alreadySent: 2 } })
 })
 
-test('a user who may not see that the topic was migrated is told the ACL, not to delete the progress', async () => {
+test('a user who may not see that the topic was migrated is told the missing ACL, and is not advised to delete the progress', async () => {
   await using own = await migrated(2)
   const { connection: login } = await own.addApplication({
     kind: 'send-back',

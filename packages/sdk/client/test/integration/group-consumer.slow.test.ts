@@ -38,7 +38,7 @@ const upTo = (end: number, from = 0): number[] => Array.from({ length: end - fro
 const sorted = (numbers: readonly number[]): number[] => numbers.toSorted((a, b) => a - b)
 
 describe.each(['consumer', 'classic'] as const)('a group with the %s protocol', (protocol) => {
-  test('goes on where it was after all members have left', async () => {
+  test('resumes where it left off after all members have left', async () => {
     const topic = await newTopic(3, 300)
     const options = { group: `${topic}-group`, topics: [topic], protocol }
     const first = await take(options, 120)
@@ -66,7 +66,7 @@ describe.each(['consumer', 'classic'] as const)('a group with the %s protocol', 
     expect(sorted(numbers)).toEqual(upTo(900))
   })
 
-  test('finds a topic that is created later, also if nothing else of its client asks for it', async () => {
+  test('finds a topic that is created later, even if nothing else in its client requests it', async () => {
     const topic = newName()
     await using own = quickClient(connection)
     const consumer = own.consumer({ group: topic, topics: [topic], protocol })
@@ -128,7 +128,7 @@ describe.each(['consumer', 'classic'] as const)('a group with the %s protocol', 
     expect(sorted(handled)).toEqual(upTo(40))
   })
 
-  test('reads a topic that begins to exist and matches its pattern', async () => {
+  test('reads a newly created topic that matches its pattern', async () => {
     const prefix = newName()
     const numbers: number[] = []
     const consumer = client.consumer({ group: prefix, topics: [new RegExp(`${prefix}-[ab]`)], protocol })
@@ -144,7 +144,7 @@ describe.each(['consumer', 'classic'] as const)('a group with the %s protocol', 
 })
 
 describe('a consumer in a group', () => {
-  test('gets the record again at which the program failed, and none that it handled before', async () => {
+  test('redelivers the record at which the program failed, but no earlier one', async () => {
     const topic = await newTopic(1, 10)
     const options = { group: `${topic}-group`, topics: [topic] }
     const failing = client.consumer(options).run(({ offset }) => {
@@ -179,7 +179,7 @@ describe('a consumer in a group', () => {
     expect(sorted(numbers)).toEqual(upTo(80))
   })
 
-  test('ends with advice when the group refuses it', async () => {
+  test('stops with advice when the group rejects it', async () => {
     const topic = await newTopic(1)
     const options = { group: `${topic}-group`, topics: [topic], protocol: 'classic' } as const
     const refused = (more: Partial<GroupConsumerOptions>): Promise<void> =>
@@ -243,7 +243,7 @@ describe('a consumer in a group', () => {
     }
   })
 
-  test('hands out values as the program wants them, and those that are not so apart', async () => {
+  test('delivers decoded values, and reports undecodable ones separately', async () => {
     const topic = await newTopic(1)
     const values = ['{"id":1}', 'no JSON', '{"id":2}', null]
     await client.producer().sendAll(values.map((value) => ({ topic, key: 'k', value })))
@@ -295,7 +295,7 @@ describe('a consumer in a group', () => {
     expect(() => other.pause({ topic, partition: 5 })).toThrow('it is not assigned to this consumer')
   })
 
-  test.skipIf(cluster === null)('goes on in the group when its coordinator dies', async () => {
+  test.skipIf(cluster === null)('stays in the group when its coordinator dies', async () => {
     const nodes = cluster as TestCluster
     const topic = await newTopic(2, 50)
     const options = { group: `${topic}-group`, topics: [topic] }

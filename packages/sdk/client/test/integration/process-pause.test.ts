@@ -30,7 +30,7 @@ it('a consumer whose close times out while unconfirmed first reports that its pa
   expect(await told).toBe('fenced')
 })
 
-it('a consumer that has handed its partitions over does not call them lost', async () => {
+it('a consumer that has handed over its partitions does not report them as lost', async () => {
   await using cluster = await createTestCluster(OPTIONS)
   const { records, reasons, told } = await afterStandstill(cluster)
   await records.return?.()

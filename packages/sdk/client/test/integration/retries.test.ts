@@ -6,7 +6,7 @@ import { connectTarget } from './target.ts'
 const { connection, client, newTopic } = await connectTarget()
 const SOON = { delayMs: 20, maxDelayMs: 50 }
 
-test('a failing record is retried in order, then goes to the dead-letter topic, and the group goes on behind it', async () => {
+test('a failing record is retried in order, then dead-lettered, and the group continues after it', async () => {
   const topic = await newTopic(1)
   const dead = await newTopic(1)
   const values = ['good', 'flaky', 'bad', 'last']
@@ -38,7 +38,7 @@ test('a failing record is retried in order, then goes to the dead-letter topic, 
   expect(letters.position).toEqual([{ topic: dead, partition: 0, offset: 1 }])
 })
 
-test('a record that waits for another attempt goes to the next member, whoever is closed or joins', async () => {
+test('a record that awaits a retry goes to the next owner when a member closes or joins', async () => {
   const topic = await newTopic(2)
   await client.producer().sendAll([0, 1].map((partition) => ({ topic, partition, value: `${partition}` })))
   const options = { group: `${topic}-group`, topics: [topic], value: text }

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { createTestCluster, text } from '../../../../node/testing/src/index.ts'
 import { FEW_PARTITIONS } from '../../../../node/testing/test/quick-groups.ts'
 
-test('a member reads all records of the new leader, although these have passed its position', async () => {
+test("a member reads all records of the new leader, although its log has grown past the member's position", async () => {
   await using cluster = await createTestCluster({ nodes: 5, properties: FEW_PARTITIONS })
   const { client } = cluster
   const configs = { 'min.insync.replicas': '1', 'unclean.leader.election.enable': 'true' }

@@ -215,7 +215,7 @@ describe('a producer whose answers were lost', () => {
   })
 
   it.each(['a new leader', 'a pause'])(
-    'loses and overtakes no batch at a broker that does not know it after %s',
+    'neither loses nor reorders batches at a broker that does not know the producer after %s',
     async (after) => {
       await using cluster = await FakeCluster.with(TOPIC, 1, 2)
       const client = cluster.client()
@@ -258,7 +258,7 @@ describe('a producer whose answers were lost', () => {
     expect(producer.stats.bufferedBytes).toBe(0)
   })
 
-  it('does not write a batch again without a record that has become too old meanwhile', async () => {
+  it("does not resend the rest of a batch after a record's timestamp has become too old", async () => {
     await using cluster = await FakeCluster.with(TOPIC)
     const recordErrors = [{ batchIndex: 0, batchIndexErrorMessage: 'too old' }]
     cluster.script(ProduceApi, ({ request, broker }) => {
@@ -275,7 +275,7 @@ describe('a producer whose answers were lost', () => {
   })
 })
 
-it('a producer does not take the leader of a deleted topic for that of the next one', async () => {
+it("a producer does not use a deleted topic's leader for the recreated topic", async () => {
   await using cluster = await FakeCluster.with(TOPIC, 1, 2)
   const client = cluster.client()
   cluster.script(ProduceApi, async ({ request }) => {

@@ -103,7 +103,7 @@ describe('an idempotent producer', () => {
     ])
   })
 
-  it('requests a new id if another producer has a later epoch of its own', async () => {
+  it('requests a new ID if another producer uses the same ID with a later epoch', async () => {
     await using cluster = await FakeCluster.with('t')
     const producer = cluster.client().producer({ lingerMs: 0 })
     cluster.script(ProduceApi, refusing(ErrorCode.INVALID_PRODUCER_EPOCH))
@@ -153,7 +153,7 @@ describe('an idempotent producer', () => {
     await expect(failed).rejects.toThrow('idempotent: false')
   })
 
-  it('says that the user may not write, which idempotence does not change', async () => {
+  it('reports missing write permission instead of suggesting to disable idempotence', async () => {
     await using cluster = await FakeCluster.with('t')
     const refused = { throttleTimeMs: 0, producerId: -1, producerEpoch: -1 }
     cluster.script(InitProducerIdApi, () => ({ ...refused, errorCode: ErrorCode.CLUSTER_AUTHORIZATION_FAILED }))

@@ -12,8 +12,8 @@ import { SequencedLogs } from '../sequenced-log.ts'
 const TOPIC = 'orders'
 const ALWAYS = Number.POSITIVE_INFINITY
 
-describe('what a program has passed to send', () => {
-  it('can be used again at once, also while the record waits for the topic, a new partition or the buffer', async () => {
+describe('the data passed to send', () => {
+  it('can be reused immediately, even while the record waits for the topic, a new partition or the buffer', async () => {
     await using cluster = await FakeCluster.start()
     const topic = cluster.topic(TOPIC)
     const producer = cluster.client().producer({ bufferBytes: 300 })
@@ -86,7 +86,7 @@ describe('a record that waits for buffer space', () => {
   })
 })
 
-describe('a record that is taken back', () => {
+describe('a withdrawn record', () => {
   it.each(['while its batch is refused as too large', 'after its batch was split'])(
     '%s is not written',
     async (when) => {
@@ -162,7 +162,7 @@ it('a producer whose buffer was full leaves no timer behind', async () => {
   expect(world.timers.size).toBe(0)
 })
 
-it('a producer has buffer space again when the time of its records is over before a broker has reported where they belong', async () => {
+it('a producer frees the buffer space of records that expire while waiting for metadata', async () => {
   await using cluster = await FakeCluster.start()
   cluster.script(MetadataApi, () => 'silence', Number.POSITIVE_INFINITY)
   const producer = cluster.client().producer({ bufferBytes: 200, deliveryTimeoutMs: 100 })

@@ -51,7 +51,7 @@ describe('the error of a record', () => {
     expect(await failureOf<SendError>(producer.send({ topic: TOPIC, value: 'a' }))).toMatchObject({ maybeWritten })
   })
 
-  it('says so for each batch when the producer is closed', async () => {
+  it('has maybeWritten set per batch when the producer is closed', async () => {
     await using cluster = await FakeCluster.with(TOPIC)
     cluster.script(ProduceApi, () => 'silence', 1_000)
     const producer = cluster.client().producer({ lingerMs: 0 })
@@ -176,7 +176,7 @@ describe('a signal', () => {
     expect(cluster.values(TOPIC)).toEqual(['kept', 'next'])
   })
 
-  it('must be one', async () => {
+  it('must be an AbortSignal', async () => {
     await using cluster = await FakeCluster.with(TOPIC)
     const sent = cluster
       .client()

@@ -23,7 +23,7 @@ async function chosen(
 }
 
 describe('the hash of a key', () => {
-  it('is that in the tests of Kafka’s Java client', () => {
+  it('matches the test vectors of Kafka’s Java client', () => {
     const known = { '21': -973932308, foobar: -790332482, 'a-little-bit-long-string': -985981536, abc: 479470107 }
     for (const [text, hash] of Object.entries(known)) expect(murmur2(bytes(text))).toBe(hash)
   })
@@ -50,7 +50,7 @@ describe('the hash of a key', () => {
     ['murmur2', 'murmur2_random', 7, [5, 0, 4, 5, 6, 5, 3, 0, 2, 6, 4]],
     ['murmur2', 'murmur2_random', 12, [4, 2, 3, 8, 7, 0, 4, 4, 7, 8, 8]],
   ] as const)(
-    'of the partitioner %s gives the partitions of %s of librdkafka, of %i',
+    "with the partitioner %s matches librdkafka's %s for %i partitions",
     async (partitioner, _, count, theirs) => {
       expect(await chosen(keys, count, partitioner)).toEqual(theirs)
       expect(await chosen(keys.map(bytes), count, partitioner)).toEqual(theirs)

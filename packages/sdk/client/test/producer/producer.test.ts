@@ -389,7 +389,7 @@ describe('flush and close', () => {
     expect(cluster.count(ProduceApi)).toBe(1)
   })
 
-  it('close without any time sends nothing more', async () => {
+  it('close with a zero timeout sends nothing more', async () => {
     await using cluster = await FakeCluster.start()
     const [log] = cluster.topic(TOPIC).partitions
     const producer = cluster.client().producer({ lingerMs: 60_000 })

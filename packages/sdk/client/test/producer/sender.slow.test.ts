@@ -67,7 +67,7 @@ describe('a producer', () => {
     expect(await sent).toMatchObject({ name: 'ClosedError' })
   })
 
-  it('sends a record before its time is over, however long lingerMs is', async () => {
+  it('sends a record before its delivery timeout, however long lingerMs is', async () => {
     await using cluster = await FakeCluster.with(TOPIC)
     const producer = cluster.client().producer({ lingerMs: 60_000, deliveryTimeoutMs: 2_000 })
     expect(await producer.send({ topic: TOPIC, value: 'x' })).toMatchObject({ offset: 0 })

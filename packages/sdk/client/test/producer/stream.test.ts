@@ -74,7 +74,7 @@ describe('a stream of a producer', () => {
     await expect(pipeline(Readable.from(['a']), producer.stream({ topic: TOPIC }))).rejects.toThrow('was closed')
   })
 
-  it('works as a stream of the web', async () => {
+  it('works as a web stream', async () => {
     await using cluster = await FakeCluster.with(TOPIC)
     const stream = Writable.toWeb(cluster.client().producer().stream({ topic: TOPIC }))
     await ReadableStream.from(numbered(100)).pipeTo(stream)

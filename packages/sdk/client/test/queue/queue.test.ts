@@ -123,7 +123,7 @@ test('a worker with slow jobs takes as many records as it has slots', async () =
   expect(max).toBe(4)
 })
 
-test('a worker with short jobs needs few requests, and gives back what it took ahead when they turn slow', async () => {
+test('a worker with short jobs needs few requests, and releases prefetched jobs when they slow down', async () => {
   const model = new ShareModel()
   model.append([...numbered(1_000), ...numbered(500).map(() => 'slow')])
   const { told } = start(model, {}, ({ value }) => (value === 'slow' ? model.sleep(60_000) : null))
@@ -358,7 +358,7 @@ test('the records that wait behind a handler that hangs go to another worker', a
   await model.until(() => states(model).filter((state) => state === 'accepted').length === 120, 400_000)
 })
 
-test('records that were taken ahead are not released into their last delivery', async () => {
+test('prefetched records are not released into their last delivery', async () => {
   const model = new ShareModel({ deliveryLimit: 2 })
   model.append([...numbered(100), ...numbered(20).map(() => 'slow')])
   const { told } = start(model, {}, ({ value }) => (value === 'slow' ? model.sleep(2_000) : null))

@@ -173,7 +173,7 @@ describe('the compression of a producer', () => {
   })
 })
 
-it('drops a header that describes other bytes than those of the format', () => {
+it('drops a header that would misdescribe the bytes that the format writes', () => {
   const encoder = new RecordEncoder<Data, string>({
     value: { ...text, describedBy: { key: 'of key', value: 'of value' } },
   })

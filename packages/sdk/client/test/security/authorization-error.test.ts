@@ -101,7 +101,7 @@ test('a consumer whose leader is gone stops when it may no longer look for the n
   await expect(records[Symbol.asyncIterator]().next()).rejects.toMatchObject({ missing: [READ] })
 })
 
-test('so does a producer, which goes on once it may', async () => {
+test('a producer stops too when its leader lookup is denied, and resumes once it is allowed', async () => {
   await using cluster = await FakeCluster.with('orders')
   cluster.script(
     ProduceApi,

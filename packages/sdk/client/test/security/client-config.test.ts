@@ -133,7 +133,7 @@ it('a properties file is read as editors save it', async () => {
   }
 })
 
-it('settings of servers mean nothing in the file of a client', async () => {
+it("broker settings in a client's file are ignored", async () => {
   const ofServers = { 'ssl.client.auth': 'required', 'sasl.enabled.mechanisms': 'PLAIN' }
   expect(await clientConfig({ 'security.protocol': 'SSL', ...ofServers })).toEqual({ tls: {} })
   expect(await clientConfig(ofServers)).toEqual({})

@@ -96,7 +96,7 @@ it.each([
   expect((error as Error).message).toMatch(/billing.*status \d+ \(invalid_client, \(hidden\) is wrong\)/)
 })
 
-it('an answer that breaks off may be asked for again', async () => {
+it('a truncated response is retriable', async () => {
   const url = await provider(({ socket }) => {
     socket.end('HTTP/1.1 200 OK\r\ncontent-length: 100\r\n\r\n{"access_')
     return [200, {}]

@@ -68,7 +68,7 @@ it('a credential provider that never returns fails one login, and the next calls
   expect(await tokenOf(sasl)).not.toBe('')
 })
 
-it('logins that wait for an unanswered request to Google share its repetition', async () => {
+it('logins that wait for an unanswered request to Google share one retry', async () => {
   const tick = manualIntervals()
   let requests = 0
   const service = createServer((_, response) => {

@@ -86,7 +86,7 @@ describe('a client with TLS and a login', () => {
     expect(cluster.connections).toBeLessThanOrEqual(3)
   })
 
-  it('gives a wrong password up at once, and does not try it again and again', async () => {
+  it('fails immediately on a wrong password, and does not keep retrying it', async () => {
     await using cluster = await clusterWithLogin()
     cluster.topic('t')
     const client = cluster.client({ tls, sasl: { ...sasl, password: 'guessed' } })

@@ -32,7 +32,7 @@ describe('the lag of a member', () => {
     expect(client.metrics().lag).toEqual([])
   })
 
-  it('is asked for where no fetch has been answered', async () => {
+  it('is requested from the broker if no fetch has completed', async () => {
     await using cluster = await FakeCluster.with(TOPIC)
     fill(cluster, 5)
     ScriptedGroup.on(cluster).committed.set(`${TOPIC}/0`, 2)

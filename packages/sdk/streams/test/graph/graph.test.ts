@@ -74,7 +74,7 @@ it('reports which steps would lose their state', () => {
   )
 })
 
-it('parts are connected by topics only, and a topic is read by one part', () => {
+it('sub-topologies are connected only by topics, and only one of them reads each topic', () => {
   const app = streams('parts')
   const a = app.stream('a', { value: json<number>() }) as Stream<string, number>
   app.stream('b').to('c')
@@ -144,7 +144,7 @@ it.each([
     'step a needs the state store a-left, which belongs to another step',
   ],
   ['a branch named rest', (app: App) => app.stream('a').branch({ rest: () => true }), 'cannot be named rest'],
-])('refuses %s, with what to do', (_, declare, message) => {
+])('refuses %s, and suggests a fix', (_, declare, message) => {
   expect(() => declare(streams('wrong'))).toThrow(
     expect.objectContaining({
       message: expect.stringContaining(message) as string,

@@ -49,7 +49,7 @@ it.each<[string, Declare, Declare]>([
   ['its sides were swapped', pairs('a', 'b'), pairs('b', 'a')],
   ['it aggregated the table a and aggregates the table b now', groups('a'), groups('b')],
   ['kind was inner and is left now', pairs('a', 'b'), pairs('a', 'b', 'left')],
-])('refuses a step, also with dropState: %s', (why, before, after) => {
+])('refuses a step even with dropState: %s', (why, before, after) => {
   expect(findIncompatibilities(program(before), program(after), ['x'])).toMatchObject([
     { step: 'x', why: expect.stringContaining(why) as string },
   ])
@@ -82,7 +82,7 @@ it.each([total('a', 'b'), days('Asia/Tokyo'), pairs('a', 'b'), groups('a')])(
   },
 )
 
-it('finds internal topics whose records would not arrive', () => {
+it('finds internal topics whose remaining records would never be processed', () => {
   const direct = program((read) => read('a').to('out'))
   expect(
     abandonedTopics(
@@ -106,7 +106,7 @@ it('reports which steps would count records twice', () => {
   expect(counting((_, app) => app.table('a').changes().aggregate('x', n))).toEqual(['x'])
 })
 
-it('a step that comes back begins anew, unless no version without it has processed its inputs', () => {
+it('a re-added step starts empty if its inputs were processed while it was absent', () => {
   const after = (lastAtWork: number): StoredVersion | null =>
     [total('a'), (read: Read) => read('a').to('out'), total('a')].reduce<StoredVersion | null>(
       (stored, declare) => nextVersion(program(declare), stored, () => lastAtWork),

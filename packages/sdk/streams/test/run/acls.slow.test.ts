@@ -165,7 +165,7 @@ it('needs no prefix if each internal topic has its ACLs, and no transactional ID
   expect(deployment.denials).toEqual([])
 })
 
-it('does not take a stored topology or offsets that it may not see for missing ones', async () => {
+it('does not mistake an unauthorized topology or offsets for missing ones', async () => {
   await using deployment = await Deployment.create('hidden')
   await deployment.sendRound()
   await deployment.restart()

@@ -21,7 +21,7 @@ async function dropped(worker: Worker): Promise<unknown[]> {
 const closed = (cluster: TestCluster, windows: number) =>
   cluster.records('closed', { count: windows, timeoutMs: 60_000 })
 
-it('counts the records that came while no worker ran, after a quiet time', async () => {
+it('counts records that arrived while no worker ran, after an idle period', async () => {
   const start = Date.now() - 60_000
   const at = (...times: readonly number[]) => times.map((ms) => ({ value: '1', timestamp: start + ms }))
   await using cluster = await startCluster({ topics: { in: { records: at(0) } } })
@@ -36,7 +36,7 @@ it('counts the records that came while no worker ran, after a quiet time', async
   expect(await dropped(second)).toEqual([])
 })
 
-it('records whose event time is that of their arrival get into topics', async () => {
+it('records that use their arrival time as event time can be written to topics', async () => {
   await using cluster = await startCluster({ topics: { in: {} } })
   const app = streams('arrivals')
   const input = app.stream('in', { value: json<number>(), at: 'arrival' }) as Stream<string, number>
@@ -49,7 +49,7 @@ it('records whose event time is that of their arrival get into topics', async ()
   expect(Math.abs((record?.timestamp ?? 0) - sentAt)).toBeLessThan(60_000)
 })
 
-it('event time waits for a call, also behind keyBy and after a quiet time', async () => {
+it('the watermark waits for an asynchronous call, even after keyBy and an idle period', async () => {
   await using cluster = await startCluster({ topics: { in: {} } })
   await using worker = await startWorker(
     cluster,
@@ -123,7 +123,7 @@ it('in a backlog behind keyBy, a timer fires before the next record of its key',
   expect(await closed(cluster, 2)).toMatchObject([{ value: '3' }, { value: '12' }])
 })
 
-it('deletions that a table has missed in a long stop do not let the clock close a window before the backlog', async () => {
+it('applying missed deletions after a long downtime does not close a window ahead of the backlog', async () => {
   const configs = {
     'cleanup.policy': 'compact',
     'segment.ms': '1',

@@ -23,7 +23,7 @@ function counting(): App {
   return app
 }
 
-it('counts objects with the same fields in another order together, in whichever partition they were', async () => {
+it('counts keys that differ only in field order together, across partitions', async () => {
   await using cluster = await startCluster({ topics: { sales: { partitions: 4, records: SALES } } })
   const address = 'http://here'
   await using worker = await startWorker(cluster, counting(), { stateDir: await stateFolder(), address })

@@ -108,7 +108,7 @@ it('counts each record once while workers are killed during uploads, downloads a
   expect(await results(cluster, all.length)).toEqual(expected(all))
 })
 
-it('a worker that stood still writes nothing when others have its tasks', async () => {
+it('a stalled worker writes nothing once others have taken over its tasks', async () => {
   await using cluster = await salesCluster()
   const all = someSales(2000)
   await cluster.send(

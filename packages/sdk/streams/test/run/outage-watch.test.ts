@@ -28,6 +28,6 @@ it('gives producers the idle timeout to recover from an outage, but at most a mi
   expect([await heldSeconds(10_000, outage), await heldSeconds(3_600_000, outage)]).toEqual([10, 60])
 })
 
-it('takes neither a slow response nor a stall of the worker for an outage', async () => {
+it('does not mistake a slow response or a stalled worker for an outage', async () => {
   expect([await heldSeconds(10_000, [250, 250, 250]), await heldSeconds(10_000, [15_000])]).toEqual([0, 0])
 })

@@ -9,7 +9,7 @@ import { openState, startCluster, stateFolder } from './workers.ts'
 
 const TOPIC = 'app-between-repartition'
 
-it('deletes records between two parts only as far as the group has passed them', async () => {
+it('purges a repartition topic only up to the committed offset', async () => {
   await using cluster = await startCluster({ topics: { in: {}, out: {}, [TOPIC]: {} } })
   const { client } = cluster
   await using producer = client.producer({ transactionalId: 'writer' })

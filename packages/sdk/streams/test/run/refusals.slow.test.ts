@@ -127,7 +127,7 @@ it('gives a call its whole timeout after the record has waited for its schema', 
   expect(performance.now() - loadedAt).toBeGreaterThan(490)
 })
 
-it('reads its input beside timers that are always due', async () => {
+it('keeps reading its input even if timers are always due', async () => {
   const records = ['a', 'b', 'c'].map((key) => ({ key, value: '1' }))
   await using cluster = await startCluster({ topics: { in: { records } } })
   let fired = 0

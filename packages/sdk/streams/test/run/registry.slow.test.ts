@@ -138,7 +138,7 @@ it('runs without a cluster and a registry in a test', () => {
   ])
 })
 
-it('a join by a foreign key loses the old partner if only the schema refuses the key', async () => {
+it('a foreign-key join drops the old match if the schema rejects the new key', async () => {
   await using cluster = await startCluster({ topics: { orders: {}, users: {} }, timeoutMs: 60_000 })
   const [port = 0] = await freePorts(1)
   const running = await startAt(port, cluster)

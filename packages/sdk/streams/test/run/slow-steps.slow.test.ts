@@ -30,7 +30,7 @@ async function scores(slow: 'records' | 'timers'): Promise<number> {
   return (await cluster.records('scores', { count: COUNT })).length
 }
 
-it('two workers get on with many records, and with many timers, that take 12 ms each', async () => {
+it('two workers make progress with many records or timers that take 12 ms each', async () => {
   expect(await Promise.all([scores('records'), scores('timers')])).toEqual([COUNT, COUNT])
 })
 

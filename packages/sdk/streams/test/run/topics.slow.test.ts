@@ -51,7 +51,7 @@ it('internal topics have all settings on which results depend, whatever the defa
   })
 })
 
-it('creates the topic for failed records, as it does with those of results', async () => {
+it('creates the dead letter topic, as it does output topics', async () => {
   await using cluster = await startCluster({
     topics: { lines: { records: [{ value: 'no JSON' }, { value: '"a"' }] } },
     properties: { 'auto.create.topics.enable': 'false' },

@@ -21,7 +21,7 @@ beforeEach(() => {
 })
 afterEach(() => void vi.restoreAllMocks())
 
-it('repeats a warning every 30 seconds, with the number of those in between', () => {
+it('repeats a warning every 30 seconds, with the number of suppressed repeats', () => {
   const log = new WarningLog(PROCESS, 'shop')
   for (; now <= 30_000; now += 10_000)
     log.warn({ task: 'orders-0', error: new TimeoutError(`at ${now}`) }, 'restarting task')

@@ -40,7 +40,7 @@ it.each(['exactlyOnce', 'atLeastOnce'] as const)('%s: continues with its state a
   expect(await totals(cluster, 7)).toEqual({ to: 2, be: 3, or: 1, not: 1 })
 })
 
-it('restores its state on another disk, and an old state whose part of the changelog was deleted', async () => {
+it('restores its state on a new disk, or over old state whose changelog range was deleted', async () => {
   await using cluster = await startCluster({ topics: { lines: { records: line('a a') } } })
   const [old, other] = [await stateFolder(), await stateFolder()]
   await using first = await startWorker(cluster, words(), { stateDir: old })
@@ -114,7 +114,7 @@ it.each([
   expect(closed.map(({ value }) => value?.start)).toEqual([100_000])
 })
 
-it('stops when records were deleted before they were processed, unless it may go on with the others', async () => {
+it('stops if unprocessed records were deleted, unless it is allowed to skip them', async () => {
   await using cluster = await startCluster({ topics: { lines: { records: line('a') } } })
   const stateDir = await stateFolder()
   await using first = await startWorker(cluster, words(), { stateDir })
@@ -206,7 +206,7 @@ it('refuses an input that has more partitions than the state', async () => {
   )
 })
 
-it('a new version with another part before the old one continues with its state', async () => {
+it('a new version that inserts a sub-topology before the existing one keeps its state', async () => {
   await using cluster = await startCluster({ topics: { lines: { records: line('a b') }, others: {} } })
   const stateDir = await stateFolder()
   await using old = await startWorker(cluster, words(), { stateDir })
@@ -384,7 +384,7 @@ function schemaFormat(...errors: Error[]): Format<string> {
 it.each([
   { schema: 'a schema', errors: [] },
   { schema: 'no schema', errors: [new Error('there is no schema')] },
-])('groups values and takes them back after a restart, with $schema for its own topics', async ({ errors }) => {
+])('groups values and retracts them after a restart, with $schema for its internal topics', async ({ errors }) => {
   await using cluster = await startCluster({ topics: { users: { records: [{ key: 'ada', value: 'London' }] } } })
   const version = (): App => {
     const app = streams('cities')
@@ -440,7 +440,7 @@ it('joins inputs with different numbers of partitions only after keyBy', async (
   expect(new Set(pairs.map(({ value }) => value))).toEqual(new Set(['aa', 'bb', 'cc']))
 })
 
-it('a result or a value of the state that is too large is an error of its record', async () => {
+it('an oversized result or state value fails its own record', async () => {
   const sizes = [
     { key: 'a', value: '2000000' },
     { key: 'a', value: '1' },
@@ -455,7 +455,7 @@ it('a result or a value of the state that is too large is an error of its record
   await expect.poll(() => worker.store('latest').get('a')).toBe('x')
 })
 
-it('a global table goes on after its schema registry did not answer once', async () => {
+it('a global table recovers from a failed schema registry request', async () => {
   await using cluster = await startCluster({
     topics: { orders: {}, prices: { records: [{ key: 'tea', value: '2' }] } },
   })
@@ -474,7 +474,7 @@ it('a global table goes on after its schema registry did not answer once', async
   await expect.poll(() => worker.store('prices').get('tea')).toBe(3)
 })
 
-it('a global table begins anew when its topic is created again', async () => {
+it('a global table is rebuilt when its topic is recreated', async () => {
   const records = ['tea', 'milk'].map((key) => ({ key, value: '2' }))
   await using cluster = await startCluster({ topics: { orders: {}, prices: { records } } })
   const app = streams('shop')

@@ -31,7 +31,7 @@ const turn = (): Promise<void> => new Promise((resolve) => void setImmediate(res
 it.each([
   { ordered: true, results: ['0!', '1!', '2!', '3!'] },
   { ordered: false, results: ['2!', '1!', '0!', '3!'] },
-])('results leave in the order of the records, or as they come: ordered $ordered', async ({ ordered, results }) => {
+])('results are emitted in input order or in completion order: ordered $ordered', async ({ ordered, results }) => {
   const tracker = calls()
   const { begin, open } = tracker
   const app = streams('calls')
@@ -63,7 +63,7 @@ it('event time waits for the results, so that none is late for a window', async 
   expect(driver.counters('counts')).toEqual({})
 })
 
-it('a failed call is the error of its record', async () => {
+it('a failed call is reported as an error of its record', async () => {
   const { begin, open } = calls()
   const app = streams('calls')
   app.stream('in', { value: json<number>() }).mapAsync(begin).to('out')
@@ -80,7 +80,7 @@ it('a failed call is the error of its record', async () => {
   expect(driver.topic('out').readValues()).toEqual(['0!'])
 })
 
-it('without a choice the failed call ends the application', async () => {
+it('without onError, a failed call stops the application', async () => {
   const app = streams('calls')
   app
     .stream('in', { value: json<number>() })
@@ -153,7 +153,7 @@ it('a record that the model cannot take does not fail the others of its batch', 
   expect(driver.topic('out').readValues()).toEqual([1, 3])
 })
 
-it('a model that takes one call at a time gets no more after a batch has failed', async () => {
+it('a model with a concurrency of 1 still gets one call at a time after a batch fails', async () => {
   const [running, max] = [new Set<object>(), { calls: 0 }]
   const model = async (values: readonly number[]): Promise<readonly number[]> => {
     running.add(values)

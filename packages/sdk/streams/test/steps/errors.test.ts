@@ -46,7 +46,7 @@ it('a record that cannot be decoded is the error of its source', () => {
   expect(errors).toMatchObject([{ step: 'read in', record: null, input: { topic: 'in', offset: 0 } }])
 })
 
-it('records without a key or a value are counted where they have no place', () => {
+it('keyed steps count the records that they drop for lack of a key or value', () => {
   const app = streams('missing')
   const input = app.stream('in', { value: json<number>() }).map((value) => (value === 2 ? null : value))
   input.aggregate('counts', { n: count() })
@@ -60,7 +60,7 @@ it('records without a key or a value are counted where they have no place', () =
   expect(driver.store('counts').entries()).toEqual([{ key: 'a', value: { n: 1 } }])
 })
 
-it('names what the application has when a test asks for something else', () => {
+it('lists the available names when a test uses an unknown one', () => {
   const driver = testDriver(failing())
   expect(() => driver.topic('inn')).toThrow(
     expect.objectContaining({ message: 'the application has no topic inn', fix: 'It has in, out.' }),

@@ -62,7 +62,7 @@ it('an aggregate goes on after a result that has failed', () => {
 })
 
 it.each([{ hopping: '2s', every: '1s' }, { sliding: '1s' }] as const)(
-  'a result that fails takes no other window with it: %j',
+  'a failing result does not affect other windows: %j',
   (window) => {
     const results = (n: Aggregate<number, number, number>): { n: number }[] => {
       const app = streams('counts')
@@ -79,7 +79,7 @@ it.each([{ hopping: '2s', every: '1s' }, { sliding: '1s' }] as const)(
   },
 )
 
-it('a pair that fails leaves the other pairs of its records', () => {
+it('a failing join pair does not affect the other pairs of its records', () => {
   const app = streams('pairs')
   numbers(app, 'left')
     .join('pairs', numbers(app, 'right'), { within: '1m' }, (a, b) => (b === 1 ? refuse('one') : a + b))
@@ -91,7 +91,7 @@ it('a pair that fails leaves the other pairs of its records', () => {
   expect(driver.topic('out').readValues()).toEqual([12, 13])
 })
 
-it('a value that was changed in place and cannot be stored leaves the one before', () => {
+it('the previous value is kept if a value mutated in place cannot be stored', () => {
   const app = streams('ids')
   // Use a Map, because the test driver does not freeze its contents.
   const format = json<[number, unknown][]>()
@@ -110,7 +110,7 @@ it('a value that was changed in place and cannot be stored leaves the one before
   expect([...(driver.store<Map<number, unknown>>('ids-ids').get('a')?.keys() ?? [])]).toEqual([1, 2])
 })
 
-it('a timer fires at the next millisecond, and one that never lets go is an error with its key', () => {
+it('timer times are rounded up, and a timer that endlessly resets itself fails with its key', () => {
   const app = streams('retries')
   numbers(app, 'in')
     .process('retry', {
@@ -143,7 +143,7 @@ it('a function that catches the error of a later step does not keep the task fro
   expect(() => testDriver(app).topic('in').send({ key: 'a', value: 1 })).toThrow('broken')
 })
 
-it('a format that returns no bytes, and a function that throws no error, fail their record', () => {
+it('a record fails if its format returns something other than bytes, or a function throws a non-Error', () => {
   const app = streams('odd')
   const input = numbers(app, 'in')
   input.to('out', { encode: () => undefined as never, decode: () => 0 })
@@ -160,7 +160,7 @@ it('a format that returns no bytes, and a function that throws no error, fail th
 it.each([
   { why: 'its answer is too large', id: 'large' },
   { why: 'its key cannot be encoded', id: 42 },
-])('a join by a foreign key loses the old partner if $why', ({ id }) => {
+])('a foreign-key join drops the old match if $why', ({ id }) => {
   const app = streams('orders')
   const [orders, users] = [app.table('orders', { value: json() }), app.table('users', { value: text })]
   orders.join('named', users, { key: (user) => user as string }, (_, name) => name.length)
@@ -179,7 +179,7 @@ it.each([
   expect(failed).toHaveLength(1)
 })
 
-it('a timer or an expiry that fails is no error of the record that comes after it', () => {
+it('a failing timer or expiry is not blamed on the next record', () => {
   const app = streams('blame')
   const input = numbers(app, 'in')
   input.process('alarm', {
@@ -199,7 +199,7 @@ it('a timer or an expiry that fails is no error of the record that comes after i
   ])
 })
 
-it('a timestamp in nanoseconds does not keep hopping windows from going on', () => {
+it('a timestamp in nanoseconds does not hang hopping windows', () => {
   const app = streams('nanoseconds')
   numbers(app, 'in').window({ hopping: '1s', every: '100ms' }).aggregate('counts', { n: count() }, { emit: 'onClose' })
   const failed: StepError[] = []
@@ -210,7 +210,7 @@ it('a timestamp in nanoseconds does not keep hopping windows from going on', () 
   expect(driver.store('counts').get('b')).toEqual({ n: 1 })
 })
 
-it.each(['onChange', 'onClose'] as const)('a merge that fails takes no other sliding window with it: %s', (emit) => {
+it.each(['onChange', 'onClose'] as const)('a failing merge does not affect other sliding windows: %s', (emit) => {
   const results = (n: Aggregate<number, number, number>): { n: number }[] => {
     const app = streams('counts')
     numbers(app, 'in').window({ sliding: '1s', late: '1m' }).aggregate('counts', { n }, { emit }).to('out')

@@ -8,7 +8,7 @@ interface Sale {
   readonly amount?: unknown
 }
 
-it('a missing value does not count in a sum, and what is no number is an error of its record', () => {
+it('sum ignores missing values, and fails a record whose value is not a number', () => {
   const app = streams('sales')
   const sales = app.stream('sales', { value: json<Sale>() }) as Stream<string, Sale>
   const amount = (sale: Sale): number => sale.amount as number
@@ -25,7 +25,7 @@ it('a missing value does not count in a sum, and what is no number is an error o
   ])
 })
 
-it('a promise is an error of its record in every synchronous function', () => {
+it('returning a promise from any synchronous function fails the record', () => {
   const later = Promise.reject(new Error('nobody waits for this')) as unknown
   const steps: Readonly<Record<string, (input: Stream<string, number>) => Stream<string, unknown>>> = {
     map: (input) => input.map(() => later),
@@ -92,7 +92,7 @@ it('a value of a table that could not be grouped or changed counts as missing', 
   }
 })
 
-it('a timer that fails takes no other one of its key with it', () => {
+it('a failing timer does not affect the other timers of its key', () => {
   const app = streams('orders')
   const orders = app.stream('orders', { value: json<number>() }) as Stream<string, number>
   orders
@@ -112,7 +112,7 @@ it('a timer that fails takes no other one of its key with it', () => {
   expect(driver.topic('out').readValues()).toEqual(['cancel'])
 })
 
-it('a timer at no time is an error of its record, and the others fire', () => {
+it('a timer with an invalid time fails its record, and other timers still fire', () => {
   const app = streams('reminders')
   const tasks = app.stream('tasks', { value: json<{ due: number }>() }) as Stream<string, { due: number }>
   tasks
@@ -145,7 +145,7 @@ it('a step that changes its value in place changes nothing for the other steps',
   expect(driver.topic('plain').readValues()).toEqual([5])
 })
 
-it('the infinity that every number beats is a missing value in min and max', () => {
+it('min treats Infinity, and max treats -Infinity, as a missing value', () => {
   const app = streams('sales')
   const sales = app.stream('sales', { value: json<{ amount?: number }>() }) as Stream<string, { amount?: number }>
   sales.aggregate('range', {

@@ -13,7 +13,7 @@ type SidedEvent = Event & { readonly topic: string }
 
 const kinds = constantFrom('inner' as const, 'left' as const, 'outer' as const)
 
-it('joins all pairs of records that are near enough, and each record without a partner once', () => {
+it('joins all pairs within the window, and emits each unmatched record once', () => {
   const spans = record({ before: integer({ min: 0, max: 6000 }), after: integer({ min: 0, max: 6000 }) })
   assert(
     property(sides, spans, kinds, (list, within, kind) => {
@@ -78,7 +78,7 @@ it('as-of joins find the version that was valid at the time of the record', () =
   )
 })
 
-it('an as-of join forgets versions that nobody may ask for any more', () => {
+it('an as-of join deletes versions that no lookup can need any more', () => {
   const app = streams('joins')
   const [orders, prices] = ['orders', 'prices'].map(
     (topic) => app.stream(topic, { value: json<number>() }) as Stream<string, number>,
@@ -106,7 +106,7 @@ const changes = array(
   { maxLength: 40 },
 )
 
-it.each([1, 3])('joins of tables are what the present tables make, with %i partitions', (partitions) => {
+it.each([1, 3])('table joins match a recomputation from the current tables, with %i partitions', (partitions) => {
   assert(
     property(changes, kinds, (list, kind) => {
       const app = streams('joins')
@@ -181,7 +181,7 @@ const userKeys: Format<string> = {
     topic === 'users' ? undefined : Promise.reject(new Error(`there is no schema for ${topic}`)),
 }
 
-it('keys on their way to a table have the schema of its topic, if there is no other', async () => {
+it("repartitioned keys fall back to the schema of the joined table's topic", async () => {
   const app = streams('joins')
   const users = app.table('users', { key: userKeys, value: json<string>() })
   const orders = app.table('orders', { value: json<string>() })
@@ -261,7 +261,7 @@ it('a join forgets records that can have no partner any more', () => {
   expect(driver.store('joined-timers').entries()).toMatchObject([{ key: { key: 'watermark' } }])
 })
 
-it('an as-of join forgets a deleted key when nobody may ask for it any more', () => {
+it('an as-of join removes a deleted key once no lookup can need it', () => {
   const app = streams('shop')
   const orders = app.stream('orders', { value: json<string>() }) as Stream<string, string>
   const prices = app.table('prices', { value: json<number>() })
@@ -282,7 +282,7 @@ it('an as-of join forgets a deleted key when nobody may ask for it any more', ()
   expect(steps.find(({ name }) => name === 'priced')?.stores).toEqual(['priced'])
 })
 
-it('a record waits for versions behind keyBy, also over a restart, and its errors are still its own', () => {
+it('a record waits for repartitioned versions, even across a restart, and errors are still attributed to it', () => {
   const app = streams('shop')
   const orders = app.stream('orders', { value: json<{ n: number }>() }) as Stream<string, { n: number }>
   const prices = app.stream('prices', { value: json<number>() }).keyBy(() => 'tea')

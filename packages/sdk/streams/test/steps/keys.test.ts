@@ -31,7 +31,7 @@ function sendAll(driver: ReturnType<typeof testDriver>, topic = 'sales'): void {
     driver.topic(topic).send({ value: { ...tea, isTurned: partition % 2 === 1 }, partition })
 }
 
-it('joins and counts them together', () => {
+it('keys that differ only in field order are joined and counted together', () => {
   const app = streams('shop')
   const counted = sales(app).aggregate('counted', { n: count() })
   counted.to('counts')
@@ -47,7 +47,7 @@ it('joins and counts them together', () => {
   expect(driver.store('counted').get(turned)).toEqual(driver.store('counted').get(tea))
 })
 
-it('gives them one window and one timer', () => {
+it('keys that differ only in field order share their windows and timers', () => {
   const app = streams('shop')
   sales(app).window({ tumbling: '1m' }).aggregate('by-minute', { n: count() }, { emit: 'onClose' }).to('counts')
   sales(app, 'checks')
@@ -64,7 +64,7 @@ it('gives them one window and one timer', () => {
   expect(driver.topic('ends').readValues()).toEqual(['end'])
 })
 
-it('moves no value from one to the other, and finds what refers to them', () => {
+it('grouping and foreign keys ignore the field order of keys', () => {
   const app = streams('shop')
   const placed = app.table('sales', { value: json<Sale>() })
   placed.groupBy(toLocation, { key }).aggregate('counted', { n: count() }).to('counts')

@@ -161,34 +161,37 @@ it('a timer that was due before a record of its key fires first, as it would hav
   expect(driver.topic('visits').readValues()).toEqual([2, 1])
 })
 
-it.each([true, false])('state that lives a day is gone after five, with another key in between: %s', (hasOther) => {
-  const app = streams('visits')
-  const visits = app.stream('visits', { value: json<number>() }) as Stream<string, number>
-  visits.aggregate('counts', { n: count() }, { ttl: '1d' }).to('counts')
-  visits
-    .process('pairs', {
-      state: { last: { format: json<number>(), ttl: '1d' } },
-      onRecord(value, { state: { last } }) {
-        const before = last.get() ?? null
-        last.set(value)
-        return [before]
-      },
-    })
-    .to('before')
-  const driver = testDriver(app)
-  const send = (key: string, day: number): void =>
-    driver.topic('visits').send({ key, value: day, timestamp: driver.now + (day - 5) * 86_400_000 })
-  send('ada', 0)
-  if (hasOther) send('bob', 3)
-  send('ada', 5)
-  const ofAda = (topic: string): unknown[] =>
-    driver
-      .topic(topic)
-      .read()
-      .flatMap(({ key, value }) => (key === 'ada' ? [value] : []))
-  expect(ofAda('before')).toEqual([null, null])
-  expect(ofAda('counts')).toEqual([{ n: 1 }, null, { n: 1 }])
-})
+it.each([true, false])(
+  'state with a TTL of one day is gone after five days, with another key in between: %s',
+  (hasOther) => {
+    const app = streams('visits')
+    const visits = app.stream('visits', { value: json<number>() }) as Stream<string, number>
+    visits.aggregate('counts', { n: count() }, { ttl: '1d' }).to('counts')
+    visits
+      .process('pairs', {
+        state: { last: { format: json<number>(), ttl: '1d' } },
+        onRecord(value, { state: { last } }) {
+          const before = last.get() ?? null
+          last.set(value)
+          return [before]
+        },
+      })
+      .to('before')
+    const driver = testDriver(app)
+    const send = (key: string, day: number): void =>
+      driver.topic('visits').send({ key, value: day, timestamp: driver.now + (day - 5) * 86_400_000 })
+    send('ada', 0)
+    if (hasOther) send('bob', 3)
+    send('ada', 5)
+    const ofAda = (topic: string): unknown[] =>
+      driver
+        .topic(topic)
+        .read()
+        .flatMap(({ key, value }) => (key === 'ada' ? [value] : []))
+    expect(ofAda('before')).toEqual([null, null])
+    expect(ofAda('counts')).toEqual([{ n: 1 }, null, { n: 1 }])
+  },
+)
 
 it('a timer that is moved with each record is stored once', () => {
   const app = streams('devices')

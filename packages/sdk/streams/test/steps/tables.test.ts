@@ -8,7 +8,7 @@ const changes = array(record({ key: constantFrom('a', 'b', 'c', 'd'), value: opt
   maxLength: 40,
 })
 
-it.each([1, 3])('groups of a table are what its present values make, with %i partitions', (partitions) => {
+it.each([1, 3])('a grouped table matches a recomputation from its current values, with %i partitions', (partitions) => {
   assert(
     property(changes, (list) => {
       const app = streams('tables')
@@ -56,7 +56,7 @@ it('functions of a table run once for each change, and not for old values', () =
   expect(seen).toEqual([1, 2, 3])
 })
 
-it('a value that a filter leaves out is deleted behind it', () => {
+it('a value that a filter rejects is deleted downstream', () => {
   const app = streams('tables')
   app
     .table('in', { value: json<number>() })
@@ -67,7 +67,7 @@ it('a value that a filter leaves out is deleted behind it', () => {
   expect(driver.topic('out').readValues()).toEqual([2, null])
 })
 
-it('changes of a table are records of their own', () => {
+it('changes() turns each change of a table into an independent record', () => {
   const app = streams('tables')
   const table = app.table('in', { value: json<number>() })
   table.changes().aggregate('changes', { n: count(), total: sum((value) => value ?? 0) })
@@ -128,7 +128,7 @@ it('a table that is joined with a part of itself changes once', () => {
   ])
 })
 
-it('takes a value out of the group that it had by its time', () => {
+it('subtracts an old value from the group that its old timestamp selected', () => {
   const app = streams('visits')
   const visits = app.table('visits', { value: json<number>() })
   visits.groupBy((_, { timestamp }) => `${new Date(timestamp).getUTCHours()}`).aggregate('by-hour', { n: count() })

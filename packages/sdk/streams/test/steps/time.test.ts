@@ -29,7 +29,7 @@ function counts(driver: TestDriver): number[] {
     .map((result) => result?.n ?? 0)
 }
 
-it('a window on a quiet topic closes by the clock: its end, the lateness and the idle time after it', () => {
+it('the clock closes a window on an idle topic after its end, the grace period and the idle timeout', () => {
   const driver = testDriver(counting())
   driver.advance('5s')
   send(driver, 5000)
@@ -77,7 +77,7 @@ it('windows survive a restart, and those that were due meanwhile close at once',
   expect(counts(driver)).toEqual([1])
 })
 
-it('a part behind a repartition topic waits for the slowest of the tasks before it', () => {
+it('a sub-topology that reads a repartition topic waits for its slowest upstream task', () => {
   const app = streams('counting')
   const input = app.stream('in', { value: json<number>() }).keyBy(() => 'all')
   input.window({ tumbling: '1m' }).aggregate('counts', { n: count() }, { emit: 'onClose' }).to('out')
@@ -211,7 +211,7 @@ it.each(Object.keys(CLOSING) as (keyof typeof CLOSING)[])(
   },
 )
 
-it('a result that follows each change goes on after a pause', () => {
+it('a window that emits on change keeps updating after a pause', () => {
   const app = streams('counting', { idle: '30s' })
   const input = app.stream('in', { value: json<number>() }) as Stream<string, number>
   input.window({ tumbling: '1m' }).aggregate('counts', { n: count() }, { emit: 'onChange' }).to('out')
@@ -222,7 +222,7 @@ it('a result that follows each change goes on after a pause', () => {
   expect(counts(driver)).toEqual([1, 2])
 })
 
-it('a record without a partner is not joined after the clock has made its result', () => {
+it('a record that the clock has emitted as unmatched is not joined later', () => {
   const app = streams('shop')
   const [orders, payments] = ['orders', 'payments'].map(
     (topic) => app.stream(topic, { value: json<number>() }) as Stream<string, number>,

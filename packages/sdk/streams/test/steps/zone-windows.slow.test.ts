@@ -26,7 +26,7 @@ function dateIn(zone: string): (time: number) => string {
   return (time) => format.format(time)
 }
 
-it('a window of a day has all times with one date of the calendar', () => {
+it('a one-day window covers exactly one calendar date', () => {
   const since = Date.UTC(1990, 0, 1)
   assert(
     property(constantFrom(...ZONES), integer({ min: since, max: since + 45 * 365 * DAY }), (zone, time) => {

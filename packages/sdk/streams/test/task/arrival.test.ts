@@ -27,7 +27,7 @@ function taskOf(subTopology: SubTopology | undefined, send: (record: OutputRecor
   return new Task({ ...options, subTopology, host, now: START, writers: { [TOPIC]: ['0_0'] } })
 }
 
-it('records that take a while to the next part are not late by the time of their arrival', () => {
+it('with arrival time, a delay between sub-topologies does not make records late', () => {
   const app = streams('counting')
   const input = app.stream('in', { value: json<number>(), at: 'arrival' }) as Stream<string, number>
   const windows = input.keyBy((value) => `${value}`).window({ tumbling: '1s' })

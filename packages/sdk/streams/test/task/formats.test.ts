@@ -57,7 +57,7 @@ it('keeps values in the state whose format loads something, because state is rea
   expect(forState(json())).not.toBe(extendedJson)
 })
 
-it('groups, joins and counts by keys that JSON has not', () => {
+it('groups, joins and counts by key types that JSON lacks', () => {
   const bigint: Format<bigint> = {
     encode: (value) => text.encode(String(value)),
     decode: (bytes) => BigInt(text.decode(bytes)),
@@ -89,7 +89,7 @@ it('groups, joins and counts by keys that JSON has not', () => {
   expect(driver.topic('closed').readValues()).toEqual([1])
 })
 
-it('stores what schemas have and JSON has not', () => {
+it('stores the types that schemas have and JSON lacks', () => {
   const { value } = letrec((tie) => ({
     value: oneof(
       { maxDepth: 3 },
@@ -115,7 +115,7 @@ it('stores what schemas have and JSON has not', () => {
   )
 })
 
-it('stores values so that earlier versions read what they would have written, and keys as they did', () => {
+it('stored values stay readable by earlier releases, and key bytes are unchanged', () => {
   const value = { mean: Number.NaN, limits: [-Infinity, Infinity], id: Uint8Array.of(97, 98) }
   const earlier = '{"mean":null,"limits":[null,null],"id":{"$bytes":"YWI="}}'
   expect(JSON.parse(text.decode(extendedJson.encode(value)))).toEqual(JSON.parse(earlier))
@@ -123,7 +123,7 @@ it('stores values so that earlier versions read what they would have written, an
   expect(extendedJson.decode(text.encode(earlier))).toEqual({ mean: null, limits: [null, null], id: Buffer.from('ab') })
 })
 
-it('gives formats the headers, and does not pass on one that describes the bytes that were read', () => {
+it('passes headers to formats, and does not forward a header that describes the input bytes', () => {
   const value: Format<string> = {
     describedBy: { key: 'key-schema', value: 'schema' },
     encode: text.encode,

@@ -29,7 +29,7 @@ it('a long list is stored in parts, and has its items in the order in which they
   expect(store.takeChanges().every(({ value }) => value === null)).toBe(true)
 })
 
-it('keys keep their value through their bytes, and have equal ids exactly if they are equal', () => {
+it('keys survive encoding, and have equal IDs if and only if they are equal', () => {
   const key = record({ key: string({ unit: 'grapheme' }), start: integer(), part: nat(1000) })
   assert(
     property(key, key, (a, b) => {

@@ -63,7 +63,7 @@ it('encodes as json() does', () => {
   )
 })
 
-it('handles a typical record by itself', () => {
+it('handles a typical record without falling back to json()', () => {
   const value = { type: 'bid', price: -10.25, isOpen: true, note: null, time: 1_767_225_600_001 }
   const bytes = json().encode(value)
   expect(objectReader(Object.keys(value))?.(bytes)).toEqual(value)

@@ -187,7 +187,7 @@ const STEPS_THAT_WAIT: Readonly<
 }
 
 it.each(Object.entries(STEPS_THAT_WAIT))(
-  '%s: a version with another `late` makes the results for which the one before has waited',
+  '%s: a version with a different `late` emits the results that the previous version left pending',
   (_, step) => {
     const version = (late: Duration): App => {
       const app = streams('versions')
@@ -215,7 +215,7 @@ it.each(Object.entries(STEPS_THAT_WAIT))(
 )
 
 it.each(Object.entries(STEPS_THAT_WAIT))(
-  '%s: records that come again after a crash replace no result by a smaller one',
+  '%s: records replayed after a crash never replace a result with a smaller one',
   (_, step) => {
     const app = streams('repeats')
     step(app.stream('in', { value: json<number>() }) as Stream<string, number>, 0).to('out')
@@ -326,7 +326,7 @@ it('formats that load something first keep the order of the records', async () =
   expect(worker.results).toEqual([1, 2, 1, 3])
 })
 
-it('timers that are due wait for the next call when one takes long, and the steps behind wait for them', () => {
+it('due timers pause when a call takes too long, and downstream steps wait for them', () => {
   const app = streams('turns')
   const input = app.stream('in', { value: json<number>() }) as Stream<string, number>
   const first = input.window({ tumbling: '1s' }).aggregate('first', { n: count() }, { emit: 'onClose' })

@@ -30,7 +30,7 @@ it('shows when each member was last seen, by the clock of the active controller'
   expect(read(100, 200)).toMatch(/1 of 3 may fail .* 2 voter 0 now 3 voter 0 now$/)
 })
 
-it('does not count a controller that is silent already among those that may stop', () => {
+it('does not count an unresponsive controller among those that may still fail', () => {
   expect(read(100, 60_000)).toMatch(/no further failure tolerated .* 3 voter 0 1 min ago$/)
   expect(read(100, 200, 300, null)).toMatch(/1 more may fail .* 5 voter 0 not yet$/)
   expect(read(60_000, 60_000)).toContain('no quorum')

@@ -98,7 +98,7 @@ it('does not carry out a plan that the person has not seen', async () => {
   expect(await answer.text()).toContain('This plan has expired.')
 })
 
-it('empties a broker, and lets it get partitions again', async () => {
+it('drains a broker, and then uncordons it', async () => {
   const page = await readPlan('/brokers/3?change=drain')
   expect(wordsIn(page)).toContain(
     'Broker 3 will be cordoned. Then broker 3 can be stopped. Node 3 is also a controller',
@@ -112,7 +112,7 @@ it('empties a broker, and lets it get partitions again', async () => {
   expect(wordsIn(await read('/brokers/3'))).not.toContain('It is cordoned')
 })
 
-it('empties a broker that has got its first partition since the plan', async () => {
+it('drains a broker that received its first partition after the plan was made', async () => {
   const { admin } = cluster.client
   const page = await readPlan('/brokers/3?change=drain')
   await admin.createTopic({ name: 'late', assignments: [[3], [1], [2]] })
@@ -125,7 +125,7 @@ it('empties a broker that has got its first partition since the plan', async () 
   expect((await submit(await read('/brokers/3'), '/brokers/3/open')).status).toBe(200)
 })
 
-it('does not report a broker as uncordoned if its file keeps it closed', async () => {
+it('does not report a broker as uncordoned if its configuration file cordons it', async () => {
   await using closed = await createTestCluster({ nodes: 1, properties: { 'cordoned.log.dirs': '*' } })
   const other = await startConsole({
     cluster: { client: createClient(closed.connection), nodes: null, authenticator: { kind: 'open', mayChange: true } },
@@ -139,7 +139,7 @@ it('does not report a broker as uncordoned if its file keeps it closed', async (
   expect(words).toContain('millrace disk uncordon 1')
 })
 
-it('begins one of two plans that are sent at the same time', async () => {
+it('starts only one of two plans that are submitted at the same time', async () => {
   const [balance, drain] = [await readPlan('/brokers?change=balance'), await readPlan('/brokers/2?change=drain')]
   const answers = await Promise.all([submit(balance, '/brokers/balance'), submit(drain, '/brokers/2/drain')])
   expect(answers.map(({ status }) => status).toSorted((a, b) => a - b)).toEqual([200, 409])
@@ -169,7 +169,7 @@ it('has no page for a broker that is not there', async () => {
   expect(await answer.json()).toMatchObject({ error: 'There is no broker 9.' })
 })
 
-it('shows moves of others that cannot end, and cancels them', async () => {
+it('shows stuck reassignments that were started elsewhere, and cancels them', async () => {
   await cluster.client.admin.createTopic({ name: 'payments', assignments: [[1, 2]] })
   await cluster.stop(3)
   await cluster.client.admin.reassign('payments', [{ partition: 0, replicas: [1, 3] }])
@@ -180,7 +180,7 @@ it('shows moves of others that cannot end, and cancels them', async () => {
   expect(await cluster.client.admin.reassignments()).toEqual([])
 })
 
-it('shows how far its moves are, and estimates the rest once something is copied', () => {
+it('shows the progress of its reassignments, and estimates the remaining time once data is copied', () => {
   // A client that never responds keeps the job running.
   const client = { admin: { describeCluster: () => new Promise(() => undefined) } } as unknown as Client
   const made = { purpose: { kind: 'drain', broker: 3 }, afterwards: '' } as ProposedPlan

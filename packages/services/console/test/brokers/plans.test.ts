@@ -5,7 +5,7 @@ import type { Visitor } from '../../src/visitors/visitor.ts'
 beforeEach(() => void vi.useFakeTimers({ toFake: ['Date'] }))
 afterEach(() => void vi.useRealTimers())
 
-it('keeps only a plan that somebody can begin, and plans again after any other result', async () => {
+it('caches only a plan that can be executed, and plans again after any other result', async () => {
   const partitions = Array.from({ length: 4 }, (_, partition) => ({ partition, replicas: [1] }))
   let ids: readonly number[] | null = null
   const admin = {

@@ -80,7 +80,7 @@ describe.skipIf(!hasBrowser)('a page that is refreshed', () => {
     expect([await page.inputValue('#time'), await page.inputValue('#filter')]).toEqual(['', 'old'])
   })
 
-  it('goes on while a person edits a statement, because a query that nobody asks for is stopped', async () => {
+  it('keeps refreshing while the user edits a statement, because a query that is not polled is stopped', async () => {
     await page.fill('#sql', 'select 2')
     await refreshed()
     await refreshed()
@@ -90,7 +90,7 @@ describe.skipIf(!hasBrowser)('a page that is refreshed', () => {
     expect(await page.inputValue('#sql')).toBe('select 23')
   })
 
-  it('asks for further rows once, however often it was refreshed before', async () => {
+  it('requests more rows only once, however often it was refreshed before', async () => {
     end = '<p style="height: 10000px"></p><a id="more" data-more href="/?more">More</a>'
     for (let times = 0; times < 3; times++) await refreshed()
     await page.evaluate(`{
@@ -118,7 +118,7 @@ describe.skipIf(!hasBrowser)('a page that is refreshed', () => {
     }
   })
 
-  it('stays while a proxy says that the console does not answer, and goes on afterwards', async () => {
+  it('stays visible while a proxy returns errors, and refreshes again afterwards', async () => {
     isStarting = true
     await page.waitForSelector('#count.warn')
     isStarting = false
@@ -126,7 +126,7 @@ describe.skipIf(!hasBrowser)('a page that is refreshed', () => {
     expect(await page.locator('h1').count()).toBe(0)
   })
 
-  it('gives up an answer that never comes, and goes on afterwards', async () => {
+  it('times out a request that hangs, and refreshes again afterwards', async () => {
     await page.evaluate(
       '{ const { timeout } = AbortSignal; AbortSignal.timeout = () => (window.limit = timeout.call(AbortSignal, 200)) }',
     )
@@ -139,7 +139,7 @@ describe.skipIf(!hasBrowser)('a page that is refreshed', () => {
     expect(await page.locator('#count.warn').count()).toBe(0)
   })
 
-  it('is asked for less often if it takes long', async () => {
+  it('is refreshed less often if it is slow', async () => {
     tookMs = 50
     await refreshed()
     await refreshed()

@@ -52,7 +52,7 @@ test('a peak stays visible when there are more values than points', () => {
   expect(path.length).toBeLessThan(5_000)
 })
 
-test('what a chart says is text, whatever is in it', () => {
+test('the texts of a chart are escaped', () => {
   expect(chart([line([1, 2], '<b>orders</b>')])).toContain('&lt;b&gt;orders&lt;/b&gt;')
   expect(chart([])).toContain('aria-label="Written &lt;now&gt;"')
 })

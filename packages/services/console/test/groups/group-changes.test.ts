@@ -38,7 +38,7 @@ async function create(name: string, offset: number): Promise<void> {
   await commit(name, offset)
 }
 
-it('a plan for a deleted topic skips no records of the one that has its name', async () => {
+it('a reset planned for a deleted topic skips no records of a new topic with its name', async () => {
   await create('again', 0)
   const form = formIn(await groupPage.show(requestOf('again', { rewind: 'end', unread: 'skip' })))
   await cluster.client.admin.deleteTopic('again')

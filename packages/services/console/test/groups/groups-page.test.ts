@@ -34,7 +34,7 @@ test('groups of every type are listed with their real state', async () => {
   expect(await names(all, { show: 'empty' })).toEqual(['e'])
 })
 
-test('the name can be a pattern, and an unknown choice in the address is the first one', async () => {
+test('the name can be a pattern, and an unknown choice in the URL falls back to the default', async () => {
   expect(await names(shop(0), { q: 'b*g', sort: 'constructor' })).toEqual(['billing'])
   expect(textOf(await show(groupsPage, shop(0), { q: 'nothing' }))).toContain('No group matches.')
 })

@@ -67,7 +67,7 @@ test('a streams application gets a warning that records would count twice in its
   expect(textOf({ main: resetPane(GROUP, rewindTo(40), requestFor(snapshot())) })).not.toContain('counted twice')
 })
 
-test('a console that only shows has the command instead of the button', () => {
+test('a read-only console shows the command instead of the button', () => {
   const request = requestFor(snapshot())
   const { client } = request.visitor
   const visitor = { client, name: null, mayChange: false } as typeof request.visitor

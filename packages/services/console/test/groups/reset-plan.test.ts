@@ -17,7 +17,7 @@ const topicPartition = (change: Partial<ResetPartition>): ResetPartition => ({
   ...change,
 })
 
-test('a time, an offset, the start and the end can be written', () => {
+test('a reset target can be a time, an offset, the start or the end', () => {
   const nowMs = Date.UTC(2026, 11, 23, 16)
   expect(parseTarget(' End ', nowMs)).toEqual({ kind: 'end' })
   expect(parseTarget('48,211,906', nowMs)).toEqual({ kind: 'offset', offset: 48_211_906 })

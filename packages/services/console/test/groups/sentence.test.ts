@@ -40,7 +40,7 @@ const details = (change: Partial<GroupDetails>): GroupDetails => ({
 
 const NOTHING = { finding: null, state: null }
 
-test('the sentence says whether a group has work left, and whether somebody does it', () => {
+test('the headline says whether a group has lag, and whether it has members', () => {
   expect(headline(details({}), NOTHING)).toBe('billing has read all records.')
   expect(headline(details({ partitions: [topicPartition(0, 1)] }), NOTHING)).toBe(
     'billing is keeping up. 1 record is unread.',
@@ -56,7 +56,7 @@ test('the sentence says whether a group has work left, and whether somebody does
   expect(renderExplanation(details({}), late, NOW_MS).text.trim()).toBe('It is catching up.')
 })
 
-test('a finding is the sentence, and what explains it follows', () => {
+test('a finding becomes the headline, followed by its explanation', () => {
   const timeout = {
     startedMs: NOW_MS - 60_000,
     durationMs: 3_000,
@@ -81,7 +81,7 @@ test('scales have two round levels above the highest value', () => {
   expect(texts(countScale(0))).toEqual(['1', '2'])
 })
 
-test('a chart says in words what it shows, and a group without a past has none', () => {
+test('a chart has a text alternative, and a group without history has no chart', () => {
   const request = { history: { ...NO_HISTORY, timeLag: () => series(0, 2_009_000) }, snapshot: snapshot() }
   expect(groupCharts(details({}), request).text).toContain('now 33 min 29 s, at most 33 min 29 s')
   const none = { startMs: 0, stepMs: 60_000, values: [] }
@@ -89,7 +89,7 @@ test('a chart says in words what it shows, and a group without a past has none',
   expect(groupCharts(details({}), { ...request, history: unknown }).text).toContain('No history yet')
 })
 
-test('a group has not read all records of a partition whose end is unknown', () => {
+test("a group is not reported as caught up if a partition's end offset is unknown", () => {
   const lost = { ...topicPartition(1, 50), end: null, lag: null }
   for (const members of [[], [MEMBER]])
     for (const partitions of [[lost], [topicPartition(0, 0), lost]])

@@ -2,7 +2,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect, it } from 'vitest'
 import { Semaphore } from '../../src/pages/jobs/semaphore.ts'
 
-it('tasks wait for their turn in order, and one that fails or gives up takes no turn with it', async () => {
+it('tasks run in FIFO order, and a failed or aborted task does not leak its slot', async () => {
   const turns = new Semaphore(() => 1)
   const begun: string[] = []
   const first = Promise.withResolvers<void>()

@@ -63,7 +63,7 @@ test('the oldest jobs of a user, and of all users, are evicted for new ones', ()
   expect(jobs.allOf(ann).map(([name]) => name)).toEqual(['3', '2'])
 })
 
-test('only so many run at the same time', () => {
+test('the number of running jobs is limited', () => {
   const jobs = new VisitorJobs<Work>(LIMITS)
   const work = new Work()
   jobs.add(ann, 'a', work)

@@ -28,7 +28,7 @@ function request(answers: readonly object[], names: readonly string[], promoted 
   return migrationPage.show({ ...request, cluster: { ...request.cluster, nodes } }).then(textOf)
 }
 
-it('says how far the copies are, the worst first, and what comes next', async () => {
+it('shows the progress of mirror topics, worst first, and the next step', async () => {
   const stopped = { state: 'stopped', endOffset: 90, sourceEnd: 80, problem: 'the source has lost records' }
   const inStep = { state: 'in step', endOffset: 70, sourceEnd: 70 }
   const text = await request([inStep, stopped], ['orders', 'prices'])

@@ -17,14 +17,14 @@ function read(of: ClusterSnapshot, change: Partial<PageRequest> = {}): string {
   return textOf(buildView(NOTHING_NEW, requestFor(of, change)))
 }
 
-test('the worst finding is the heading, with its remedy and the way there', () => {
+test('the worst finding is the heading, with its fix and a link', () => {
   const page = shown(shop(10))
   expect(page).toContain('<h1>The disk of broker 3 will be full on Thursday at about 03:00.</h1>')
   expect(page).toContain('Lower retention.ms or retention.bytes of large topics.')
   expect(page).toContain('href="/brokers/3">View disk')
 })
 
-test('without findings the overview says that all is well, and how much that is', () => {
+test('without findings, the overview reports a healthy cluster with its totals', () => {
   const text = read(snapshot({ topics: [topic('orders')], groups: [group('billing')] }))
   expect(text).toMatch(/^Healthy: 3 brokers, 1 topic, 1 group\./)
   expect(text).not.toContain('Other findings')
@@ -44,7 +44,7 @@ test('a finding names its topic as a link, also if another topic has a name that
   expect(page).toContain('View record')
 })
 
-test('only the brokers that need somebody are on the overview of a large cluster', () => {
+test('the overview of a large cluster lists only the brokers that need attention', () => {
   const brokers = Array.from({ length: 40 }, (_, at) => broker(at, at === 33 ? { isRunning: false } : {}))
   const page = shown(snapshot({ brokers }))
   expect(page.match(/href="\/brokers\/\d+"/g)).toEqual([33, 0, 1, 2, 3].map((id) => `href="/brokers/${id}"`))
@@ -59,7 +59,7 @@ test('a disk that fills up is drawn until it is full', () => {
   expect(page).toMatch(/class="e dash"\s+d="M\S+ \S+L440 0"/)
 })
 
-test('what a cluster does not report is said instead of drawn', () => {
+test('a note replaces the chart for data that the cluster does not report', () => {
   const none = { startMs: NOW_MS, stepMs: 10_000, values: [] }
   const brokers = [broker(1, { usedBytes: null, totalBytes: null, growthBytesPerHour: null, writtenPerSecond: null })]
   const text = read(snapshot({ brokers }), { history: { ...NO_HISTORY, written: none, read: none } })
@@ -67,7 +67,7 @@ test('what a cluster does not report is said instead of drawn', () => {
   expect(text).toContain('This cluster does not report disk usage.')
 })
 
-test('who may not see the brokers sees no charts of them', () => {
+test('users who may not see the brokers get no broker charts', () => {
   const text = read(snapshot({ brokers: [], topics: [topic('orders')] }))
   expect(text).toMatch(/^Everything that you can view is healthy\./)
   expect(text).not.toContain('Throughput')
@@ -93,7 +93,7 @@ test('the newest changes stand beside the busiest clients, and the last change o
   expect(view.main.text).toContain('>page-views deleted</text>')
 })
 
-test('what could not be read is not called quiet', () => {
+test('data that could not be read is not reported as no activity', () => {
   const gaps = [{ what: 'Groups', why: 'Broker 2 does not answer.' }]
   const traffic = { spanMs: 60_000, clients: [], silent: [{ node: 2, why: 'refused' }] }
   const text = textOf(
@@ -104,7 +104,7 @@ test('what could not be read is not called quiet', () => {
   expect.soft(text).toContain('Some nodes do not report client metrics.')
 })
 
-test('the throughput is a line also for the time in which nobody looked, and an old value is not the present one', () => {
+test('the throughput line covers unviewed periods, and a stale value is not shown as current', () => {
   const minutes = (known: number) => ({
     startMs: NOW_MS - 3_600_000,
     stepMs: 10_000,

@@ -23,15 +23,18 @@ const UNREAD = snapshot({
 
 const overview = (request: PageRequest): string => textOf(buildView({ changes: null, traffic: 'unknown' }, request))
 
-test.each([UNLISTED, UNREAD])('groups that cannot be read are not well, absent or up to date, case %#', async (of) => {
-  expect.soft(overview(requestFor(of))).toMatch(/^The state of some groups is unknown\./)
-  const seen = visibleTo(of, { topics: new Set(['orders']), groups: new Set(['billing']), seesCluster: false })
-  expect.soft(overview(requestFor(seen))).toMatch(/^The state of some groups is unknown\./)
-  expect.soft(overview(requestFor(seen))).not.toContain('Broker 2')
-  expect.soft(textOf(await show(groupsPage, of))).toMatch(/^The state of some groups is unknown\./)
-  const consumers = await consumersPage.show(requestFor(of, { params: { topic: 'orders' } }))
-  expect.soft(textOf(consumers)).not.toContain('No group reads')
-})
+test.each([UNLISTED, UNREAD])(
+  'unreadable groups are not reported as healthy, absent or caught up, case %#',
+  async (of) => {
+    expect.soft(overview(requestFor(of))).toMatch(/^The state of some groups is unknown\./)
+    const seen = visibleTo(of, { topics: new Set(['orders']), groups: new Set(['billing']), seesCluster: false })
+    expect.soft(overview(requestFor(seen))).toMatch(/^The state of some groups is unknown\./)
+    expect.soft(overview(requestFor(seen))).not.toContain('Broker 2')
+    expect.soft(textOf(await show(groupsPage, of))).toMatch(/^The state of some groups is unknown\./)
+    const consumers = await consumersPage.show(requestFor(of, { params: { topic: 'orders' } }))
+    expect.soft(textOf(consumers)).not.toContain('No group reads')
+  },
+)
 
 test('the overview gives no all-clear while workers do not answer', () => {
   const request = requestFor(snapshot())
@@ -39,7 +42,7 @@ test('the overview gives no all-clear while workers do not answer', () => {
   expect(overview(request)).toMatch(/^The state of some connectors is unknown\./)
 })
 
-test('the pipeline is not empty because groups cannot be listed, and not well if an application has no workers', async () => {
+test('the pipeline is not shown as empty if groups cannot be listed, or as healthy if an application has no workers', async () => {
   const read = async (of: ClusterSnapshot): Promise<string> => {
     const request = requestFor(of)
     vi.spyOn(request.programs.connect, 'upToDate').mockResolvedValue()

@@ -36,7 +36,7 @@ afterAll(() => {
 const request = (path: string, login = ''): Promise<unknown> =>
   requestWorker(givenAddress(`http://${login}${base}`), { path, ...(path === '/silent' && { timeoutMs: 50 }) })
 
-test('an answer is JSON or empty, and the login is that of the address', async () => {
+test('a response is JSON or empty, and the credentials come from the URL', async () => {
   expect(await request('/well')).toEqual({ a: 1 })
   expect(await request('/empty')).toBeNull()
   expect(await request('/login', 'ada:p%40ss@')).toBe('ada:p@ss')
@@ -49,7 +49,7 @@ test.each([
   ['/elsewhere', /rejected the request: status 302/],
   ['/silent', /does not respond within 0.05 s/],
   ['/endless', /its response is larger than 8 MB/],
-])('a worker that answers as in %s has a reason that people understand', async (path, reason) => {
+])('the worker response at %s produces a readable error', async (path, reason) => {
   await expect(request(path, 'ada:secret@')).rejects.toThrow(reason)
   await expect(request(path, 'ada:secret@')).rejects.not.toThrow(/secret/)
 })

@@ -33,7 +33,7 @@ async function watching(): Promise<(states: readonly string[] | null) => Promise
   }
 }
 
-it('says since when a task has failed only if it has seen it run, whatever its workers answer in between', async () => {
+it('reports when a task failed only if it saw the task running, even across worker errors', async () => {
   const poll = await watching()
   expect(await poll(null)).toEqual([])
   const [first] = await poll(['FAILED', 'RUNNING'])
@@ -48,7 +48,7 @@ it('says since when a task has failed only if it has seen it run, whatever its w
   expect(await poll(['FAILED', 'FAILED'])).toMatchObject([{ sinceMs: expect.any(Number) as number }, {}])
 })
 
-it('asks only so many groups of workers, because whoever may join groups can make any number', async () => {
+it('polls a limited number of worker groups, because users can create any number', async () => {
   const asked = new Set<string>()
   const groups = {
     describe: async ([name = '']: readonly string[]) => {

@@ -57,7 +57,7 @@ const restart = (request: PageRequest): Promise<unknown> =>
     form: { change: 'try', task: '1', workers: worker.url, seen: 'RUNNING' },
   })
 
-it('lets people start tasks again who may change the settings of the cluster', async () => {
+it("lets users restart tasks if they may alter the cluster's settings", async () => {
   expect(await restart(requestOf('ada', 'a'))).toMatchObject({ message: 'Task 1 of search-index is restarting.' })
   expect(worker.changes).toEqual(['POST /connectors/search-index/tasks/1/restart'])
 })

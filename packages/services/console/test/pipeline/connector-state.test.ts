@@ -52,7 +52,7 @@ test('an answer in another form is no error', () => {
     expect(parseConnectors(answer).every(({ state, tasks }) => state === 'UNASSIGNED' && tasks.length === 0)).toBe(true)
 })
 
-test('the last cause says most', () => {
+test('the root cause is extracted from a stack trace', () => {
   expect(rootCause(TRACE)).toBe('index is read-only')
   expect(extractMessages(TRACE)).toEqual([
     'Exiting WorkerSinkTask due to unrecoverable exception.',
@@ -81,7 +81,7 @@ test('workers of Kafka Connect advertise their address', () => {
   expect(parseWorkerUrl(new Uint8Array(40).fill(255))).toBeNull()
 })
 
-test('a worker is asked on the machine from which it has joined, whatever it says', () => {
+test('a worker is contacted at the host from which it joined, whatever it advertises', () => {
   const coordinator = { host: 'kafka-2' }
   expect(workerHost({ host: '/10.4.1.21' }, coordinator)).toBe('10.4.1.21')
   expect(workerHost({ host: '/::ffff:10.4.1.21' }, coordinator)).toBe('10.4.1.21')
@@ -100,7 +100,7 @@ test('the topology of an application lists its topics, without those that only i
   expect(parseTopics(null)).toEqual({ reads: [], writes: [] })
 })
 
-test('the address of a worker stays text in the command to copy, whoever has said it', () => {
+test('an untrusted worker address is quoted in the command to copy', () => {
   const [connector] = parseConnectors({ 'search-index': sink })
   const address = { url: new URL('http://connect$(id):8083'), host: null, login: null }
   const cluster = { group: 'connect', address, connectors: [] }

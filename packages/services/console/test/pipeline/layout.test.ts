@@ -63,7 +63,7 @@ test('no box covers another, no line a box, and all records go from left to righ
   expect(problems.filter(([, found]) => (found as readonly string[]).length > 0)).toEqual([])
 })
 
-test('a simple way is a straight line', () => {
+test('a simple chain is drawn as a straight line', () => {
   const nodes = [
     { id: 'shop-db', isTopic: false },
     { id: 'orders', isTopic: true },
@@ -101,7 +101,7 @@ test('a topic in a cycle is drawn twice', () => {
 test('an empty picture has no size', () =>
   expect(computeLayout({ nodes: [], edges: [] })).toMatchObject({ columns: 0, height: 0 }))
 
-test('a graph with longer ways than anybody could follow is not drawn', () => {
+test('a graph whose edges are too long to follow is not drawn', () => {
   const nodes = Array.from({ length: 300 }, (_, at) => ({ id: String(at), isTopic: at % 2 === 1 }))
   const edges = nodes.slice(1).map(({ id }, at) => ({ from: String(at), to: id }))
   expect(computeLayout({ nodes, edges })).toBeNull()

@@ -45,7 +45,7 @@ async function read(address: string): Promise<string> {
 /** The tests must poll, because the console discovers workers only once their group is in a snapshot. */
 const POLL_OPTIONS = { interval: 200 }
 
-it('finds connectors and applications by themselves, with their topics and their errors', async () => {
+it('discovers connectors and applications, with their topics and errors', async () => {
   await expect
     .poll(() => read('/pipeline'), POLL_OPTIONS)
     .toMatch(/reports.*: 1 of 1 task failed\. Nothing else has failed\./)

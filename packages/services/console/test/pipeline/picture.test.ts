@@ -81,7 +81,7 @@ test('the sentence says what has failed, and whether all else works', () => {
   expect(headline([program('a', fails), program('b', fails)])).toBe('2 of 2 have failed: a and b.')
 })
 
-test('a large pipeline shows only the ways to what has failed', () => {
+test('a large pipeline shows only the paths that lead to failures', () => {
   const many = Array.from({ length: 400 }, (_, at) => program(`source-${at}`, { kind: 'source', writes: [`t${at}`] }))
   const failed = program('sink', { kind: 'sink', tone: 'err', reads: ['t7', 't9'] })
   const { programs, left } = selectSubgraph([failed, ...many])
@@ -103,7 +103,7 @@ test('the picture has a link for each box, long names are cut in the middle, and
   expect(textOf({ main })).toMatch(/^Sources Topics Sinks/)
 })
 
-test('a pipeline without an order has a sentence instead of a picture', () => {
+test('a pipeline that is too tangled has a note instead of a picture', () => {
   const programs = Array.from({ length: 150 }, (_, at) =>
     program(`p${at}`, {
       reads: [0, 1, 2, 3].map((step) => `t${(at * 7 + step * 31) % 150}`),

@@ -46,7 +46,7 @@ function resultOf(query: Fields): Promise<PageView> {
 const BY_COUNTRY = "select value->>'country' as country, count(*) as orders from orders group by 1 order by 1"
 
 describe('the page of queries', () => {
-  it('lets the browser ask again while a person is in its form', async () => {
+  it('keeps refreshing while the user is editing the form', async () => {
     expect((await queryPage.show(requestOf({}))).main.text).toContain('action="/query" data-changes-nothing>')
   })
 
@@ -76,7 +76,7 @@ describe('the page of queries', () => {
     expect(page.data).toMatchObject({ notes: [{ kind: 'inexact' }] })
   })
 
-  it('keeps results from other people', async () => {
+  it('hides results from other users', async () => {
     const query = await run(BY_COUNTRY)
     await resultOf(query)
     const other = new Visitor({ name: 'ann', client: cluster.client, mayChange: true })

@@ -77,7 +77,7 @@ describe('the messages of a topic', () => {
     expect(await ordersOf({ rows: '100' })).toHaveLength(90)
   })
 
-  it('stay as they are while somebody reads in them', async () => {
+  it('do not shift while the user browses them', async () => {
     const link = /href="([^"]*open=0%3A28[^"]*)"/.exec((await open('orders')).main.text)?.[1]?.replaceAll('&amp;', '&')
     const query = Object.fromEntries(new URL(link ?? '', 'http://console').searchParams)
     expect(query['until']).toBe('2026-12-22T00:01:29.000Z')
@@ -116,13 +116,13 @@ describe('the messages of a topic', () => {
     expect(page).not.toContain('mistake')
   })
 
-  it('say what a null does, and show what cannot be decoded as an error in its row', async () => {
+  it('explain tombstones, and show decoding errors in their rows', async () => {
     const page = textOf(await open('strange'))
     expect(page).toContain('null (tombstone)')
     expect(page).toContain('Not decoded: it was written with schema 812, and no schema registry is configured. 6 B')
   })
 
-  it('are text, whatever they contain', async () => {
+  it('are escaped, whatever they contain', async () => {
     const { main } = await open('strange', { open: '0:1' })
     expect(main.text).toContain('&lt;img src=x onerror=alert(1)&gt;')
     expect(main.text).not.toContain('<img')
@@ -194,7 +194,7 @@ describe('the messages of a topic', () => {
     expect(textOf(await open('strange', { open: '0:77' }))).toContain('There is no record at this offset')
   })
 
-  it('name what an address has that cannot be understood', async () => {
+  it('report invalid URL parameters', async () => {
     const page = await open('orders', { at: 'noon', value: 'xml' })
     expect(page.status).toBe(400)
     expect(textOf(page)).toContain('“noon” is not a valid time.')

@@ -29,7 +29,7 @@ function search(name: string, query: Readonly<Record<string, string>> = {}): Sea
 }
 const VISITORS = new Map<string, Visitor>()
 
-it('only so many searches run at once, also of those that go on', () => {
+it('the number of concurrent searches is limited, including resumed ones', () => {
   expect(search('ann', { search: 'stopped' }).isRunning).toBe(false)
   for (let at = 0; at < MAX_RUNNING; at++) expect(search(`other-${at}`).isRunning).toBe(true)
   const job = search('ann')

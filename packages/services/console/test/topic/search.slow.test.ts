@@ -64,7 +64,7 @@ describe('a search', () => {
     expect(textOf(await outcomeOf({ filter: query.filter }))).toContain('Searched all, nothing found')
   })
 
-  it('from some time ago ends', async () => {
+  it('that starts at a relative time finishes', async () => {
     expect(textOf(await outcomeOf({ at: '1 h ago', filter: 'value.total == null' }))).toContain('Searched all, 1 found')
   })
 
@@ -90,7 +90,7 @@ describe('a search', () => {
     expect(textOf(await outcomeOf(query))).toContain('Searched all, 1 found')
   })
 
-  it('that could not look for new records once does not say so for ever', async () => {
+  it('clears a transient error from looking for new records', async () => {
     const query = { filter: 'k2007' }
     await outcomeOf(query)
     const failure = new MillraceError('UNREACHABLE', 'No broker answers.', { fix: 'Start one.' })

@@ -112,7 +112,7 @@ describe('a topic', () => {
     expect((await openPage(newTopicPage, '', typed)).text).toContain('Not possible:')
   })
 
-  it('is deleted only with its name, and not if another one has it by now', async () => {
+  it('is deleted only if its name is typed, and not if it has been recreated', async () => {
     const { admin } = cluster.client
     await admin.createTopic({ name: 'gone' })
     const { fields } = await openPage(partitionsPage, 'gone', { change: 'topic' })
@@ -131,7 +131,7 @@ describe('a topic', () => {
     expect((await openPage(partitionsPage, 'young', { change: 'topic' })).text).toContain('Its records are deleted')
   })
 
-  it('can only be looked at where nobody logs in', async () => {
+  it('cannot be changed in a read-only console without a login', async () => {
     await cluster.client.admin.createTopic({ name: 'shown' })
     const view = await partitionsPage.show(requestOf('shown', { change: 'topic' }, false))
     expect(textOf(view)).toContain('This console is read-only')

@@ -38,7 +38,7 @@ async function open(page: Page, client = ann): Promise<string> {
   return textOf(await page.show(requestFor(seen, { params: { topic: 'orders' }, visitor })))
 }
 
-test('a tab names the right that is missing, and how it is given', async () => {
+test('a tab names the missing permission, and how to grant it', async () => {
   expect(await open(messagesPage)).toMatch(
     /Messages Partitions .* You may not read the messages of orders\. .* millrace acl add --topic orders --user ann --allow read$/,
   )

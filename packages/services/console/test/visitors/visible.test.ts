@@ -42,7 +42,7 @@ test('nothing that people see names a topic that they may not see', () => {
   expect(JSON.stringify([...seen.topics, ...seen.groups, seen.findings])).not.toContain('secret')
 })
 
-test('who may see the cluster sees its findings as they are', () => {
+test('users who may describe the cluster see its findings unchanged', () => {
   const rights = { topics: new Set(names), groups: new Set(['billing']), seesCluster: true }
   expect(visibleTo(CLUSTER, rights)).toMatchObject({ findings: CLUSTER.findings, gaps: CLUSTER.gaps })
 })

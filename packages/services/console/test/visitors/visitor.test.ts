@@ -16,7 +16,7 @@ function visitorWith(listTopics: () => Promise<readonly { readonly name: string 
   return async (takenMs = 0) => [...(await visitor.visibleSnapshot({ ...CLUSTER, takenMs })).topics.keys()]
 }
 
-test('pages do not wait for a cluster that has reported the permissions before, and new ones count when it answers', async () => {
+test('pages use cached permissions while the cluster is slow, and new ones once it responds', async () => {
   let answer: Promise<readonly { readonly name: string }[]> = Promise.resolve([{ name: 'a' }, { name: 'b' }])
   const seen = visitorWith(() => answer)
   expect(await seen()).toEqual(['a', 'b'])

@@ -152,7 +152,7 @@ describe('the checks of a cluster', () => {
     expect(checkSettings(configs)).toMatchObject([{ severity: 'ok' }])
   })
 
-  it('miss neither voters nor HTTP endpoints in Kafka with ZooKeeper', async () => {
+  it('expect neither voters nor HTTP endpoints from Kafka with ZooKeeper', async () => {
     const unsupported = () => Promise.reject(new KafkaError(ErrorCode.UNSUPPORTED_VERSION, 'DescribeQuorum'))
     const admin = { quorum: { describe: unsupported } } as unknown as Admin
     expect(await checkControllers(admin)).toMatchObject([{ severity: 'ok' }])
@@ -160,7 +160,7 @@ describe('the checks of a cluster', () => {
     expect(checkClocks(reports)).toMatchObject([{ severity: 'ok' }])
   })
 
-  it('need no clock of a single broker, whose HTTP port may not be published', () => {
+  it('skip the clock check for a single broker, whose HTTP port may not be published', () => {
     expect(checkClocks([{ node: 1, url: 'http://a:1', aheadMs: null }])).toMatchObject([{ severity: 'ok' }])
   })
 

@@ -28,11 +28,11 @@ function judge(change: Partial<GroupFacts>) {
 }
 
 describe('a group', () => {
-  it('that has read all is well', () => {
+  it('that is caught up has no finding', () => {
     expect(judge({ unread: 0 })).toEqual({ finding: null, because: null })
   })
 
-  it('that stops at a record names it, and how to see it', () => {
+  it('that is stuck at a record has a finding that names the record and how to view it', () => {
     const { finding, because } = judge({ behindMs: 33 * MINUTE, positions: [position(3, null), position(9, 33)] })
     expect(because).toBe('is stuck at one record')
     expect(finding).toMatchObject({
@@ -45,14 +45,14 @@ describe('a group', () => {
     })
   })
 
-  it('of shared partitions only gets a warning for a record that stays unfinished', () => {
+  it('of type share gets only a warning for a record that stays unfinished', () => {
     expect(judge({ isShare: true, positions: [position(9, 33)] }).finding).toMatchObject({
       severity: 'warning',
       message: 'Share group billing has not finished offset 48211906 of partition 9 of topic orders for 33 min.',
     })
   })
 
-  it('that commits now and then does not stand still', () => {
+  it('that commits occasionally is not stuck', () => {
     expect(judge({ positions: [position(0, 4)] }).finding).toBeNull()
   })
 
@@ -62,7 +62,7 @@ describe('a group', () => {
     expect(finding?.message).toBe('Group billing has had no members for 12 min, and 6,060 records are unread.')
   })
 
-  it('whose program is started again is no finding', () => {
+  it('whose application is restarting has no finding', () => {
     expect(judge({ members: 0, emptySinceMs: NOW - MINUTE })).toEqual({ finding: null, because: 'has no members' })
   })
 

@@ -104,7 +104,7 @@ it.each([
   ['event-loop-busy', { peakUtilization: 1 }],
   ['slow-disk', { fsyncs: [{ directory: '/data', count: 300, slow: 30, meanMs: 14 }] }],
   ['slow-follower', {}],
-])('finds %s in its first seconds, when only the means of the leaders show it', (kind, change) => {
+])("finds %s in its first seconds, when only the leaders' averages show it", (kind, change) => {
   const leader = { ...HEALTHY, broker: 1, followers: [{ follower: 2, count: 60, slow: 30, meanMs: 130 }] }
   expect(diagnoseRequests([{ ...HEALTHY, ...change }])).toEqual([])
   expect(diagnoseRequests([leader, { ...HEALTHY, ...change }])).toMatchObject([{ kind, subject: { name: '2' } }])
@@ -113,7 +113,7 @@ it.each([
 it.each([
   ['event-loop-busy', { count: 116, slow: 30, meanMs: 34 }],
   ['slow-follower', steady(1)],
-])('finds %s, and not a disk that is like that of the leader', (kind, loopWaits) => {
+])("finds %s, and does not blame a disk that is as fast as the leader's", (kind, loopWaits) => {
   const fsyncs = (slow: number, meanMs: number) => [{ directory: '/data', count: 700, slow, meanMs }]
   const followers = [{ follower: 2, count: 82, slow: 41, meanMs: 65 }]
   const findings = diagnoseRequests([

@@ -76,7 +76,7 @@ describe('a topic', () => {
     expect(diagnoseTopic({ name: 'orders', partitions: single, minInSync: 1 }, alone)).toBeNull()
   })
 
-  it('that needs all its replicas stops with the first broker', () => {
+  it('that needs all its replicas in sync is at risk from any broker failure', () => {
     expect(judge([partition(0)], 3)).toMatchObject({
       brief: 'one broker down stops its writes',
       fix: expect.stringContaining('min.insync.replicas=2') as string,

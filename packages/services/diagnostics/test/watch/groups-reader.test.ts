@@ -7,34 +7,31 @@ import { TopicTracker } from '../../src/watch/topic-tracker.ts'
 const DAY = 86_400_000
 const NOW = 100 * DAY
 
-it.each([1, 2, 3, Infinity])(
-  'old records stay old if their leader is lost for %d questions about them',
-  async (count) => {
-    let lost = count
-    const admin = {
-      groups: {
-        list: async () => [{ groupId: 'g', state: 'Empty', type: 'streams', protocolType: '' }],
-        offsetsOfAll: async () => [[{ topic: 't', partition: 0, offset: 5 }]],
-      },
-      firstRecords: async () => [],
-      // All records are younger than two days, and most of them older than one.
-      partitionOffsets: async (asked: readonly unknown[], at: string | { timestamp: number }) => {
-        const offset = typeof at === 'string' ? 100 : at.timestamp < NOW - 2 * DAY ? 0 : 99
-        return asked.map(() => (lost-- > 0 ? null : offset))
-      },
-    }
-    const slices = { maybeYield: async () => undefined, yieldNow: async () => undefined }
-    const world = { now: () => 0, wallMs: () => NOW }
-    const context = { admin, gaps: new Gaps(), slices, world } as unknown as RefreshContext
-    const tracker = new TopicTracker({ name: 't', topicId: 'one', partitions: [{}] } as unknown as TopicMetadata)
-    tracker.recordEnds([100], NOW)
-    const reader = new GroupsReader(null)
-    await reader.refresh(context, new Map([['t', tracker]]))
-    lost = 0
-    await reader.refresh(context, new Map([['t', tracker]]))
-    expect(Math.round((reader.trackers.get('g')?.state(null).behindMs ?? 0) / DAY)).toBe(3)
-  },
-)
+it.each([1, 2, 3, Infinity])('old records keep their age if their leader is missing for %d lookups', async (count) => {
+  let lost = count
+  const admin = {
+    groups: {
+      list: async () => [{ groupId: 'g', state: 'Empty', type: 'streams', protocolType: '' }],
+      offsetsOfAll: async () => [[{ topic: 't', partition: 0, offset: 5 }]],
+    },
+    firstRecords: async () => [],
+    // All records are younger than two days, and most of them older than one.
+    partitionOffsets: async (asked: readonly unknown[], at: string | { timestamp: number }) => {
+      const offset = typeof at === 'string' ? 100 : at.timestamp < NOW - 2 * DAY ? 0 : 99
+      return asked.map(() => (lost-- > 0 ? null : offset))
+    },
+  }
+  const slices = { maybeYield: async () => undefined, yieldNow: async () => undefined }
+  const world = { now: () => 0, wallMs: () => NOW }
+  const context = { admin, gaps: new Gaps(), slices, world } as unknown as RefreshContext
+  const tracker = new TopicTracker({ name: 't', topicId: 'one', partitions: [{}] } as unknown as TopicMetadata)
+  tracker.recordEnds([100], NOW)
+  const reader = new GroupsReader(null)
+  await reader.refresh(context, new Map([['t', tracker]]))
+  lost = 0
+  await reader.refresh(context, new Map([['t', tracker]]))
+  expect(Math.round((reader.trackers.get('g')?.state(null).behindMs ?? 0) / DAY)).toBe(3)
+})
 
 it('a group that stays at remote offsets gets its age from a slow bucket, and its records are fetched once', async () => {
   const partitions = Array.from({ length: 400 }, (_, partition) => ({ topic: 't', partition, offset: 5 }))

@@ -18,7 +18,7 @@ describe('the offset history of a partition', () => {
     expect(trail.writtenAt(1_100)).toBeNull()
   })
 
-  it('reaches back for days with few marks, to within a part of the age', () => {
+  it('spans days with few samples, with an error proportional to the age', () => {
     const trail = new OffsetHistory()
     const minutes = 3 * 24 * 60
     for (let at = 0; at <= minutes; at++) trail.add({ timeMs: at * MINUTE, offset: at * at })
@@ -28,7 +28,7 @@ describe('the offset history of a partition', () => {
     }
   })
 
-  it('uses what the brokers know of the time before', () => {
+  it("includes older offsets from the brokers' time index", () => {
     const trail = new OffsetHistory()
     trail.add({ timeMs: 100 * MINUTE, offset: 500 })
     expect(trail.covers(100)).toBe(false)
@@ -40,7 +40,7 @@ describe('the offset history of a partition', () => {
     expect((trail.writtenAt(99) as number) / MINUTE).toBeCloseTo(10)
   })
 
-  it('begins anew when the end goes back', () => {
+  it('starts over when the end offset decreases', () => {
     const trail = new OffsetHistory()
     trail.add({ timeMs: 0, offset: 500 })
     trail.add({ timeMs: MINUTE, offset: 3 })
@@ -64,7 +64,7 @@ describe('samples', () => {
     expect([startMs / MINUTE, values.length, values[0], values[59]]).toEqual([240, 60, 240, 299])
   })
 
-  it('give the growth of a disk in spite of steps, and none from a few', () => {
+  it("yield a disk's growth rate despite jumps, and no rate if there are too few", () => {
     const series = (values: number[]) => ({ startMs: 0, stepMs: MINUTE, values })
     expect(growthPerHour(series([1, 2, 3]))).toBeNull()
     const steps = Array.from({ length: 60 }, (_, at) => at * 10 - (at % 5))

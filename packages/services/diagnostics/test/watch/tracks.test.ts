@@ -64,14 +64,14 @@ describe('a group', () => {
     })
   })
 
-  it('that is stuck is known to do so when its offsets could not be read once', () => {
+  it('that is stuck is still reported after one failed offset fetch', () => {
     const { group, topics } = simulate(30, (partition, minute) => partition === 0 || minute <= 10)
     group.recordOffsets(null, topics, 31 * MINUTE)
     group.recordOffsets([committed(0, 3_000), committed(1, 1_000)], topics, 32 * MINUTE)
     expect(diagnoseGroup(group.toFacts(), 32 * MINUTE).finding).toMatchObject({ sinceMs: 11 * MINUTE })
   })
 
-  it('has not read everything because a partition has no leader, and is still judged by the others', () => {
+  it('is not reported as caught up if a partition has no leader, and is still diagnosed from the others', () => {
     const { group } = simulate(30, () => false)
     const tracker = topic()
     const topics = new Map([['t', tracker]])
@@ -99,11 +99,11 @@ describe('a group', () => {
     expect(diagnoseGroup(group.toFacts(), -HOUR + 6 * MINUTE).finding).toMatchObject({ kind })
   })
 
-  it('that reads every four minutes does not stand still', () => {
+  it('that reads every four minutes is not stuck', () => {
     expect(simulate(31, (_, minute) => minute % 4 === 0).judged.finding).toBeNull()
   })
 
-  it('begins anew in a topic that was created again, and misses no record that retention has deleted', () => {
+  it('starts over in a recreated topic, and does not count deleted records as lag', () => {
     const { group, topics } = simulate(30, () => false)
     const created = topic('two')
     created.recordEnds([50, 50], 31 * MINUTE)

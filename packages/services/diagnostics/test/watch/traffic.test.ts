@@ -28,7 +28,7 @@ function metricsOf(node: number): string {
   ].join('')
 }
 
-it('does not take what a node had counted before it came back for a burst', async () => {
+it("does not mistake a returning node's earlier counts for a burst", async () => {
   let nowMs = 0
   const world = {
     now: () => nowMs,
@@ -73,7 +73,7 @@ it('does not take what a node had counted before it came back for a burst', asyn
   expect((await poll([1, 2]))[1]).toBe(0)
 })
 
-it('names once what no node can report, such as those of Apache Kafka', async () => {
+it('reports once what no node provides, as with Apache Kafka', async () => {
   const gaps = new Gaps()
   const get = (): Promise<string> => Promise.reject(new Error('no endpoint'))
   const traffic = new TrafficReader({ get, haveAny: async () => false })

@@ -79,7 +79,7 @@ describe('a watch', () => {
     expect(behindMs / HOUR_MS).toBeLessThan(72)
   })
 
-  it('does not take the end of a transaction for an unread record', async () => {
+  it('does not count a transaction marker as an unread record', async () => {
     await using cluster = await createTestCluster({ nodes: 1 })
     const { admin } = cluster.client
     await admin.createTopic({ name: 't', partitions: 1 })
@@ -151,7 +151,7 @@ describe('a watch', () => {
     await expect.poll(() => watch.snapshot?.findings).toMatchObject([{ kind: 'one-replica' }])
   })
 
-  it('begins anew with a topic that was created again', async () => {
+  it('starts over when a topic is recreated', async () => {
     await using cluster = await createTestCluster({ nodes: 1 })
     const { admin } = cluster.client
     await admin.createTopic({ name: 't', partitions: 1 })

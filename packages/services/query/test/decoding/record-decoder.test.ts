@@ -73,7 +73,7 @@ it('does not ask the registry for each record of binary data', async () => {
   registry.closeAllConnections()
 })
 
-it('reads what names a schema in its bytes or in a header, and keeps the bytes of keys and numbers that none decodes', async () => {
+it('finds the schema in the payload or a header, and keeps undecodable keys and numbers as bytes', async () => {
   await using cluster = await createTestCluster({ nodes: 1, registry: true, topics: { t: {} } })
   const registry = schemaRegistry({ url: cluster.registry })
   const schema = { type: 'record', name: 'Order', fields: [{ name: 'id', type: 'long' }] } as const

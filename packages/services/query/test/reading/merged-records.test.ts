@@ -29,13 +29,16 @@ function logsOf(partitions: readonly (readonly ConsumedRecord[])[]) {
   return { client, read }
 }
 
-it.each(['oldest', 'newest'] as const)('the %s records behind a large gap cost few others', async (side) => {
-  const { client, read } = logsOf([Array.from({ length: 40_000 }, (_, at) => record(0, 1e6 + at, at, 1))])
-  const ranges = [{ topic: 't', partition: 0, start: 0, end: 2e6 }]
-  const { records } = await readMerged(client, ranges, { side, count: 50 })
-  expect([records.length, records[0]?.timestamp]).toEqual([50, side === 'oldest' ? 0 : 39_950])
-  expect(read.records).toBeLessThan(side === 'oldest' ? 100 : 10_000)
-})
+it.each(['oldest', 'newest'] as const)(
+  'finds the %s records beyond a large gap without reading many others',
+  async (side) => {
+    const { client, read } = logsOf([Array.from({ length: 40_000 }, (_, at) => record(0, 1e6 + at, at, 1))])
+    const ranges = [{ topic: 't', partition: 0, start: 0, end: 2e6 }]
+    const { records } = await readMerged(client, ranges, { side, count: 50 })
+    expect([records.length, records[0]?.timestamp]).toEqual([50, side === 'oldest' ? 0 : 39_950])
+    expect(read.records).toBeLessThan(side === 'oldest' ? 100 : 10_000)
+  },
+)
 
 it('pages end at their records or bytes, and have each record once in the order of time', async () => {
   for (let seed = FIRST; seed < FIRST + 10 * inject('depth'); seed++) {

@@ -49,7 +49,7 @@ describe('a condition', () => {
     `value->>'$.customer."first-name"' = 'Ada'`,
     `time = ${Date.UTC(2026, 0, 31, 12)} and time in ('2026-01-31 13:00+01:00')`,
     '! (value.paid = false || offset < 3)',
-  ])('%s fits', (text) => {
+  ])('%s matches', (text) => {
     expect(compileFilter(text).kind).toBe('condition')
     expect(matches(text)).toBe(true)
   })
@@ -64,7 +64,7 @@ describe('a condition', () => {
     "value.customer = 'DE'",
     "key like 'c-2041'",
     "time > '2026-01-31T12:00:00Z'",
-  ])('%s does not fit', (text) => {
+  ])('%s does not match', (text) => {
     expect(matches(text)).toBe(false)
   })
 
@@ -121,7 +121,7 @@ describe('a condition', () => {
     )
   })
 
-  it('with many signs for any text takes no longer than others', () => {
+  it('with many wildcards takes no longer than others', () => {
     expect(matches(`value like '${'%a'.repeat(49)}b'`, { value: Buffer.from('a'.repeat(1_000_000)) })).toBe(false)
     expect(() => compileFilter(`value like '${'%a'.repeat(51)}'`)).toThrow(/at most 100 characters/)
   })

@@ -15,7 +15,7 @@ function query(sql: string, options: Partial<QueryOptions> = {}): Promise<unknow
 
 const ENDLESS = 'with recursive c(x) as (select 1 union all select x + 1 from c)'
 
-describe('a statement that a stranger has written', () => {
+describe('an untrusted statement', () => {
   it('is ended when it computes for too long, and the process of the caller goes on meanwhile', async () => {
     let turns = 0
     const timer = setInterval(() => turns++, 10)

@@ -49,7 +49,7 @@ function condition(random: SeededRandom): Condition {
   return all[random.below(all.length)] as Condition
 }
 
-it('a query finds what a program finds', async () => {
+it('a query finds the same records as a reference model', async () => {
   await using cluster = await createTestCluster({ nodes: 1 })
   for (let seed = FIRST; seed < FIRST + 3 * inject('depth'); seed++) {
     const random = new SeededRandom(`queries ${seed}`)

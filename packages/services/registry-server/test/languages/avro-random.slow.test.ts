@@ -113,7 +113,7 @@ function canBeRead(reader: Json, writer: Json): boolean {
   }
 }
 
-test('schemas are compatible exactly if a library for Avro can read what the other one allows', async () => {
+test("schemas are compatible exactly if an Avro library can read the writer's values with the reader's schema", async () => {
   const seen = { true: 0, false: 0 }
   await eachDrawn('avro', 2000, (draw) => {
     const writer = new Schemas(draw, false).type(3)

@@ -60,7 +60,7 @@ describe('a reader', () => {
       'NAME_MISMATCH /name',
       "the writer's E is called D",
     ],
-  ])("of %j can't have %j", (writer, reader, expected, description) => {
+  ])('cannot read %j as %j', (writer, reader, expected, description) => {
     const [found] = parse(reader).problems(parse(writer))
     expect(`${found?.type} ${found?.path}`).toBe(expected)
     expect(found?.description).toContain(description)

@@ -102,7 +102,7 @@ function any(draw: Draw, schema: Schema | boolean): Schema {
     : schema
 }
 
-test('what fits a schema fits all that are compatible with it, and most others refuse some of it', async () => {
+test("compatible readers accept all of a writer's values, and most incompatible readers reject some", async () => {
   const ajv = new Ajv({ strict: false })
   const seen = { compatible: 0, refused: 0, unclear: 0 }
   await eachDrawn('json', 150, (draw) => {

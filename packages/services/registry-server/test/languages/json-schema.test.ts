@@ -110,7 +110,7 @@ describe('a reader', () => {
       closed({}, { patternProperties: { '^s_': TEXT } }),
       closed({}, { patternProperties: { '^s_': TEXT, '^n_': NUMBER } }),
     ],
-  ])('of %j may have %j', (writer, reader) => {
+  ])('can read %j as %j', (writer, reader) => {
     expect(problems(writer, reader)).toEqual([])
   })
 
@@ -155,7 +155,7 @@ describe('a reader', () => {
       { dependencies: { a: ['b', 'c'] } },
       ['DEPENDENCY_ARRAY_EXTENDED #/dependencies/a'],
     ],
-  ])("of %j can't have %j", (writer, reader, expected) => {
+  ])('cannot read %j as %j', (writer, reader, expected) => {
     expect(problems(writer, reader)).toEqual(expected)
   })
 
@@ -177,7 +177,7 @@ describe('a reader', () => {
     [open({}), open({ a: { $recursiveRef: '#' } }), 'PROPERTY_ADDED_TO_OPEN_CONTENT_MODEL #/properties/a'],
     [open({}, SEALED), open({}, { ...DRAFT_2020, ...SEALED }), 'ADDITIONAL_PROPERTIES_REMOVED #/additionalProperties'],
     [open({}, SEALED), open({ a: TEXT }, SEALED), 'PROPERTY_ADDED_TO_OPEN_CONTENT_MODEL #/properties/a'],
-  ])('of %j may have %j as in Confluent’s registry, but gets a warning', (before, now, warning) => {
+  ])('can read %j as %j, as in Confluent’s registry, but gets a warning', (before, now, warning) => {
     const [writer, reader] = [jsonSchema.parse(JSON.stringify(before), []), jsonSchema.parse(JSON.stringify(now), [])]
     expect(reader.problems(writer)).toEqual([])
     expect(reader.warnings(writer).map(({ type, path }) => `${type} ${path}`)).toContain(warning)

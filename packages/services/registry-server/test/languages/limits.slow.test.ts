@@ -100,7 +100,7 @@ describe('a comparison ends', () => {
     ['^(a?){900}', 0],
     ['^(a?){900,}', 0],
     ['^(a?){9,900}', 0],
-  ])('without patterns of properties that are long with their repetitions (%s)', (pattern, count) => {
+  ])('by skipping property patterns whose repetitions expand too far (%s)', (pattern, count) => {
     const patternProperties = { [pattern]: { type: 'string' } }
     const writer = parse('JSON', { type: 'object', patternProperties, properties: { a: { type: 'integer' } } })
     expect(parse('JSON', { type: 'object', patternProperties }).problems(writer)).toHaveLength(count)

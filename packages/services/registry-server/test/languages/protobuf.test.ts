@@ -45,7 +45,7 @@ describe('the text of a .proto file', () => {
     for (const text of [schema.canonical, schema.normalized]) expect(text).toContain(`[default = ${value}]`)
   })
 
-  test('gets the form of the original registry', () => {
+  test('is formatted as in Confluent’s registry', () => {
     const given = `
       // Not part of a declaration.
       syntax = 'proto3'; package a.b;import "x.proto";
@@ -105,7 +105,7 @@ extend google.protobuf.FieldOptions {
     )
   })
 
-  test('may have what the original registry takes, too', () => {
+  test('may contain anything that Confluent’s registry accepts', () => {
     for (const content of ['string a = 1; int32 b = 1;', 'Unknown a = 1;', 'optional group X = 1 { }'])
       expect(protobuf.parse(`import "missing.proto"; message A { ${content} }`, []).name).toBe('A')
   })
@@ -226,7 +226,7 @@ describe('a reader', () => {
     ],
     ['optional int32 a = 1;', 'required int32 a = 1;', ['REQUIRED_FIELD_ADDED #/A/1']],
     ['required int32 a = 1;', '', ['REQUIRED_FIELD_REMOVED #/A/1']],
-  ])("of %j can't have %j", (writer, reader, expected) => {
+  ])('cannot read %j as %j', (writer, reader, expected) => {
     expect(problems(message(writer), message(reader))).toEqual(expected)
   })
 

@@ -64,7 +64,7 @@ test.each([
   ['Avro', drawnAvro],
   ['Protobuf', drawnProtobuf],
   ['JSON Schema', drawnJson],
-])('%s: what the registry accepts is decoded, and values go round', async (name, drawSchema) => {
+])('%s: schemas that the registry accepts are decoded, and their values round-trip', async (name, drawSchema) => {
   await using server = await TestRegistry.start()
   let count = 0
   await eachDrawn(`readers of ${name}`, 40, async (draw: Draw) => {

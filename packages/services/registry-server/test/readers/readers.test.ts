@@ -55,7 +55,7 @@ test('a header names the schema of its own part, by id or GUID, whatever the byt
   }
 })
 
-test('a client that lives long reads a reference that was deleted and registered anew', async () => {
+test('a long-lived client reads a reference that was deleted and registered again', async () => {
   await using server = await TestRegistry.start()
   const registry = schemaRegistry({ url: server.url })
   const reader = registry.avro()

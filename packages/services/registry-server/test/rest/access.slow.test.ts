@@ -138,7 +138,7 @@ test('every route decides what somebody without rights may see and change', asyn
   expect(await cluster.as('admin', 'GET /subjects/a/versions')).toStrictEqual([1])
 })
 
-test('who has not logged in gets nothing but the answer to probes', async () => {
+test('an unauthenticated client can reach only the probes', async () => {
   await using cluster = await opened()
   const { registry } = cluster
   for (const request of ['GET /', 'GET /subjects', 'POST /subjects/a/versions', 'GET /unknown', 'DELETE /config'])
@@ -162,7 +162,7 @@ test.each([
   expect(await cluster.registry.send(request)).toMatchObject({ status: 401 })
 })
 
-test('who writes to a topic registers its schemas, and who reads it gets them', async () => {
+test("a topic's writers may register its schemas, and its readers may fetch them", async () => {
   await using cluster = await opened('alice WRITE orders', 'bob READ orders')
   const { as } = cluster
   await cluster.register('payments-value', record('P', 'x'))
@@ -254,7 +254,7 @@ test('an alias gives no right to the subject behind it', async () => {
     expect(await as('eve', `POST ${path}`, INT)).toBe(DENIED)
 })
 
-test('settings of subjects belong to their topics, and those of all to the cluster', async () => {
+test('subject settings need ACLs on the topic, and global settings on the cluster', async () => {
   await using cluster = await opened('alice ALTER_CONFIGS orders', 'ops ALTER_CONFIGS kafka-cluster')
   const { as } = cluster
   const level = { compatibility: 'FULL' }

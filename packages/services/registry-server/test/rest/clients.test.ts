@@ -21,7 +21,7 @@ test('serializers that ask for associations go on with the name of the topic', a
   }
 })
 
-test('answers have the type that the client asks for', async () => {
+test('responses have the content type that the client requests', async () => {
   await using registry = await TestRegistry.start()
   const own = 'application/vnd.schemaregistry.v1+json'
   const type = async (accept: string, path = 'GET /subjects') => (await registry.send(path, undefined, { accept })).type

@@ -100,7 +100,7 @@ test('a name with the default context twice is refused, also as an alias, becaus
   expect(await registry.call('GET /subjects/a/versions/1')).toMatchObject({ id: 1 })
 })
 
-test('a context that comes again does not give its ids a second time, also after compaction', async () => {
+test('a recreated context does not reuse its IDs, even after compaction', async () => {
   await using registry = await TestRegistry.start()
   const remove = async (subject: string): Promise<void> => {
     for (const query of ['', '?permanent=true']) await registry.call(`DELETE /subjects/${subject}${query}`)

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { RegistryState } from '../../src/subjects/state.ts'
 import { record, TestRegistry } from './registry.ts'
 
-test('a subject is deleted in two steps, and then begins anew', async () => {
+test('a subject is deleted in two steps, and then starts afresh', async () => {
   await using registry = await TestRegistry.start()
   await registry.register('a', record('A', 'x'))
   await registry.call('PUT /config/a', { compatibility: 'NONE' })

@@ -51,7 +51,7 @@ const RECORDS: readonly (readonly [key: string, value: string])[] = [
   [newKey('cut-value', 1), '{"subject":"cut-value","version":1,"id":'],
 ]
 
-test('a registry goes on with the topic of Karapace', async () => {
+test('a registry takes over a Karapace topic', async () => {
   await using cluster = await createTestCluster()
   await cluster.client.admin.createTopic({
     name: '_schemas',

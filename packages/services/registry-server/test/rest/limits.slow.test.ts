@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { record, TestRegistry } from './registry.ts'
 
-test('what clients can make the registry keep has limits', async () => {
+test('the data that clients can store in the registry is limited', async () => {
   const limits = { versionsOfSubject: 2, versions: 5, contexts: 1, settings: 1, recordBytes: 2000 }
   await using registry = await TestRegistry.start(undefined, limits)
   const registered = async (subject: string, ...fields: string[]) => registry.register(subject, record('A', ...fields))

@@ -83,7 +83,7 @@ test('a full name is the same as a name with its namespace', async () => {
   expect(await registry.call('GET /subjects/a/versions')).toStrictEqual([1])
 })
 
-test('a schema with all its types finds the one that has them by reference', async () => {
+test('a schema with inlined types matches the version that has them as references', async () => {
   await using registry = await TestRegistry.start()
   const money = { type: 'record', name: 'Money', namespace: 'shop', fields: [{ name: 'units', type: 'long' }] }
   const order = (total: unknown) => ({

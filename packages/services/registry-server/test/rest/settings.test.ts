@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { record, TestRegistry } from './registry.ts'
 
-test('a change of the settings keeps what it does not name, and null takes one back', async () => {
+test('a config update keeps the settings that it omits, and null unsets a setting', async () => {
   await using registry = await TestRegistry.start()
   const rules = { domainRules: [{ name: 'x', type: 'CEL', expr: 'true' }] }
   const all = {

@@ -11,7 +11,7 @@ test('a taken port is an error that says what to do', async () => {
   await expect(startRegistry(options)).rejects.toMatchObject({ code: 'PORT_TAKEN', fix: expect.any(String) })
 })
 
-test('a registry that ends answers the requests that it has, and takes no others', async () => {
+test('a stopping registry completes in-flight requests and accepts no new ones', async () => {
   const [entered, allowed] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
   const enter = async () => {
     entered.resolve()

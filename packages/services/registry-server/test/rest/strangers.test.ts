@@ -10,7 +10,7 @@ function statusFor(url: string, headers: Readonly<Record<string, string>>): Prom
   })
 }
 
-test('programs use the registry by any name, and pages of strangers do not', async () => {
+test('applications may use any host name, but cross-origin web pages are rejected', async () => {
   await using registry = await TestRegistry.start()
   const browser = { 'accept-language': 'en' }
   expect(await statusFor(registry.url, { host: 'registry.example.com' })).toBe(200)

@@ -45,7 +45,7 @@ test('a context that another registry has deleted goes on with its ids', async (
   expect(await registry.register(':.x:a', '"string"')).toBe(8)
 })
 
-test('an id that was given to two schemas means that of the subject which is asked for', async () => {
+test('an ID shared by two schemas resolves to the schema of the requested subject', async () => {
   const topic = topicWith(
     schema('a', 1, 1, '"int"'),
     about('DELETE_SUBJECT', 'a', { version: 1 }),

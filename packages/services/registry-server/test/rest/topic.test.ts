@@ -100,7 +100,7 @@ test('the next version does not replace one that cannot be used, which goes with
   expect(await restarted.call('GET /subjects/a/versions')).toStrictEqual([1])
 })
 
-test('a topic of the original registry opens with its ids', async () => {
+test('a topic of Confluent’s registry opens with its IDs', async () => {
   const topic = new MemoryTopic()
   const schema = (subject: string, version: number, id: number, further: object = {}) => {
     const text = `{"type":"record","name":"R${id}","fields":[]}`
@@ -131,7 +131,7 @@ test('a topic of the original registry opens with its ids', async () => {
   expect(await registry.call('GET /readyz')).toMatchObject({ brokenRecords: [] })
 })
 
-test('when the topic was created anew, nothing of the old one is left', async () => {
+test('no state survives when the topic is recreated', async () => {
   const [old, next] = [new MemoryTopic(), new MemoryTopic()]
   const log = await next.open(
     () => undefined,
@@ -172,7 +172,7 @@ test('registries that share a topic see the schemas of each other', async () => 
   expect(await some.call('GET /schemas')).toStrictEqual(await other.call('GET /schemas'))
 })
 
-test('the records are those of the original registry', async () => {
+test('the records match those of Confluent’s registry', async () => {
   const topic = new MemoryTopic()
   await using registry = await TestRegistry.start(topic)
   await registry.register(':.test:a', '{"type": "object"}', {

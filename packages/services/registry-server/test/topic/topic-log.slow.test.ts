@@ -56,7 +56,7 @@ describe('the topic', () => {
 })
 
 describe('the format', () => {
-  test('is that of the original registry, with the fields of keys always in the same order', async () => {
+  test('matches Confluent’s registry, with the fields of keys always in the same order', async () => {
     await using log = await openLog(cluster, { topic: 'written' })
     const records = [
       schema('orders', 1),
@@ -242,7 +242,7 @@ describe('a topic that is deleted and created again', () => {
     await fresh.write(() => ({ records: [schema('invoices', 1)], answer: null }))
   }
 
-  test('is another log, with which the state begins anew', async () => {
+  test('resets the state', async () => {
     await using log = await openLog(cluster, { topic: 'replaced' })
     await log.write(() => ({ records: [schema('orders', 1)], answer: null }))
     await replace('replaced')
@@ -262,7 +262,7 @@ describe('a topic that is deleted and created again', () => {
     expect((await cluster.client.admin.listTopics()).map(({ name }) => name)).not.toContain('missing')
   })
 
-  test('ends the log of a state that cannot begin anew', async () => {
+  test('fails the log if the state cannot be reset', async () => {
     const open = topicLog({ client: cluster.client, topic: 'confusing', group: 'confusing', timeoutMs: 60_000 })
     const log = await open(
       () => undefined,

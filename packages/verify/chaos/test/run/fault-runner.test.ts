@@ -136,7 +136,7 @@ describe('a fault', () => {
     expect(runner.records.map(({ detail }) => detail)).toEqual(['1 ↔ 2, 3 → 1', 'all links, 5 ms'])
   })
 
-  test('leaves no majority if another one has a second of three nodes meanwhile', async () => {
+  test('leaves no majority if an overlapping fault takes down a second of three nodes', async () => {
     const { runner } = runnerOf(new NotingMachines())
     const faults = [
       fault('pause', [1], { forMs: 150 }),

@@ -41,7 +41,7 @@ describe('a sector that rotted', () => {
   it.each([
     [0, true],
     [100, false],
-  ])('counts after a power cut that %i of 100 sectors of the page from before survive: %j', (survives, left) => {
+  ])('is still damaged after a power cut that keeps %i of 100 unsynced sectors: %j', (survives, left) => {
     const content = corrupt(false)
     content.write(600, new Uint8Array(100))
     cut(content, survives)

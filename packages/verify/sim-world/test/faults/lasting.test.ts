@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { Bench, bytes, failure } from '../disk/fixture.ts'
 
 describe('a disk that hangs', () => {
-  it('answers neither for its files nor for its Raft store until it is well, while another disk does', () => {
+  it('blocks its files and its Raft store until it recovers, but not other disks', () => {
     const bench = new Bench('hang')
     bench.put('/a/file', bytes('text'))
     const store = bench.store('/a/raft')

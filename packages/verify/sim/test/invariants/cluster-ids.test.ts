@@ -12,7 +12,7 @@ function machine(host: string, clusters: Readonly<Record<string, string | null>>
 }
 
 describe('the cluster ids in log directories', () => {
-  it('are one id, or none yet', () => {
+  it('may all be equal or still unset', () => {
     const machines = [machine('a', { '/data': 'one', '/more': null }), machine('b', { '/data': 'one' })]
     expect(() => new ClusterIds().check(machines, true)).not.toThrow()
   })

@@ -31,7 +31,7 @@ class Coordinator {
 }
 
 describe('the log of a transaction coordinator', () => {
-  it('says that a transaction is complete once its markers are written, and which they are', () => {
+  it('shows a transaction as complete once its markers are written, and identifies the markers', () => {
     const coordinator = new Coordinator()
     let producer = { producerId: -1, producerEpoch: -1 }
     const reply = ({ producerId, producerEpoch }: InitProducerIdResult): void => {

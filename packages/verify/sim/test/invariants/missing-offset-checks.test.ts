@@ -11,7 +11,7 @@ function withRecord(): FakeCluster {
   return cluster
 }
 
-describe.each(['out-of-range', 'out-of-order'] as const)('an answer that says %s', (kind) => {
+describe.each(['out-of-range', 'out-of-order'] as const)('a response that reports %s', (kind) => {
   const denial = (broker: number, offset: number): MissingOffsetReport => ({
     kind,
     topic: 'events',
@@ -21,15 +21,15 @@ describe.each(['out-of-range', 'out-of-order'] as const)('an answer that says %s
     invokedUs: 1,
   })
 
-  it.each([1, 2])('has no cause for a committed record, at broker %i', (broker) => {
+  it.each([1, 2])('is a violation for a committed record, on broker %i', (broker) => {
     expect(() => withRecord().invariants.denied(denial(broker, 1))).toThrow('DenialHasCause: ')
   })
 
-  it('has a cause beyond the committed records', () => {
+  it('is justified beyond the committed records', () => {
     expect(() => withRecord().invariants.denied(denial(1, 2))).not.toThrow()
   })
 
-  it('has a cause at a leader that does not know that it was replaced', () => {
+  it('is justified on a leader that does not know that it was replaced', () => {
     const cluster = withRecord()
     cluster.decide({ leader: 2, leaderEpoch: 1 })
     expect(() => cluster.invariants.denied(denial(1, 1))).not.toThrow()

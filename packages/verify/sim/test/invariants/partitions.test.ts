@@ -103,7 +103,7 @@ describe('the invariants of partitions', () => {
     expect(() => cluster.raise(1, 2)).toThrow('StrongIsr: ')
   })
 
-  it('a stopped node counts with its durable records', () => {
+  it('only the durable records of a stopped node count', () => {
     const cluster = withRecord()
     cluster.produce(1, 0, [2, 3])
     cluster.invariants.nodeEnded(3, 'power-cut')
@@ -339,7 +339,7 @@ describe('the invariants of partitions', () => {
     expect(() => cluster.decide({ isr: [1, 2, 3] })).toThrow('StrongIsr: ')
   })
 
-  it('a wiped broker stays in sync until the controller knows it', () => {
+  it('a wiped broker may stay in the ISR until the controller learns of the wipe', () => {
     const cluster = withRecord()
     cluster.invariants.nodeEnded(3, 'killed')
     cluster.wipes.set(3, 1)
@@ -359,7 +359,7 @@ describe('the invariants of partitions', () => {
     expect(() => cluster.decide({ isr: [1] })).toThrow('ElrIsKept: ')
   })
 
-  it('ElrIsKept: the ELR is emptied below the minimum only by a divided decision that lowers the minimum to the ISR', () => {
+  it('ElrIsKept: below min ISR, only a multi-part decision that lowers min ISR to the ISR size may empty the ELR', () => {
     const belowMinimum = (requested: readonly number[], level = 3): FakeCluster => {
       const cluster = withRecord({ requestedMinimums: () => requested })
       cluster.commit([{ name: 'featureLevel', value: { name: 'metadata.version', level } }])
@@ -423,7 +423,7 @@ describe('an unclean election', () => {
   })
 
   it.each([0, 1])(
-    'BetterCopyWins: a restored copy leads while an intact one has more (doubt epoch %i)',
+    'BetterCopyWins: a restored replica leads while an intact one has more records (quarantine epoch %i)',
     (quarantineEpoch) => {
       const cluster = withRecord()
       cluster.decide({ isr: [1, 2] })
@@ -492,7 +492,7 @@ describe('an unclean election without fsync, after all processes were killed', (
     return { cluster, costs }
   }
 
-  it('and other replicas still have the damaged records in the middle of its log', () => {
+  it("reports no loss if other replicas have the records that are damaged in the middle of the new leader's log", () => {
     const { cluster, costs } = restarted((log) => {
       log.append(0, 1, 'of another partition')
       log.append(0, 1, 'record 3')
@@ -504,7 +504,7 @@ describe('an unclean election without fsync, after all processes were killed', (
     expect(costs).toEqual([])
   })
 
-  it('and the truncated end of its log is lost, which is reported', () => {
+  it("reports a loss if the end of the new leader's log was truncated", () => {
     const { cluster, costs } = restarted(() => {})
     cluster.replica(2).follow(2)
     cluster.replica(2).truncateTo(cluster.replica(3))
@@ -515,7 +515,7 @@ describe('an unclean election without fsync, after all processes were killed', (
   })
 })
 
-describe('answers to clients', () => {
+describe('responses to clients', () => {
   it('AckedIsCommitted: a producer gets an acknowledgement for a record that is not committed', () => {
     const cluster = withRecord()
     expect(() => cluster.invariants.acked('events', 0, 2)).toThrow('AckedIsCommitted: ')
@@ -527,8 +527,8 @@ describe('answers to clients', () => {
   })
 })
 
-describe('when nothing happens any more', () => {
-  it('equal replicas are right', () => {
+describe('once the cluster is idle', () => {
+  it('identical replicas pass the checks', () => {
     const { invariants } = withRecord()
     expect(() => invariants.quiet()).not.toThrow()
   })

@@ -140,7 +140,7 @@ describe('the invariants of Raft', () => {
     expect(() => cluster.ran(1)).toThrow('CommitOfOwnTerm: ')
   })
 
-  it('an entry of an earlier term is committed together with one of the present term, also if the disk of the leader is behind', () => {
+  it("an entry of an earlier term commits with one of the current term, even if the leader's disk is behind", () => {
     const cluster = withEntry()
     cluster.member(1).role('leader', 2)
     cluster.member(1).write({ append: [entry(2, 2)] })
@@ -204,7 +204,7 @@ describe('the invariants of Raft', () => {
     expect(() => cluster.ran(2)).toThrow('TermMonotonic: ')
   })
 
-  it('allows an earlier term on a disk that was replaced by a backup, also by one from before a wipe', () => {
+  it('allows an earlier term on a disk restored from a backup, even a backup from before a wipe', () => {
     const cluster = withEntry()
     const { self } = cluster.member(2).view
     cluster.member(2).role('follower', 5)

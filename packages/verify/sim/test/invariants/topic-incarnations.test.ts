@@ -36,7 +36,7 @@ function incarnationsAfter(...entries: readonly (readonly MetadataRecord[])[]): 
 }
 
 describe('the incarnations of topics', () => {
-  it('follow each other under one name, also within one entry', () => {
+  it('succeed each other under the same name, even within one metadata entry', () => {
     const topics = incarnationsAfter([created(OLD)], [{ name: 'removeTopic', value: { topicId: OLD } }, created(NEW)])
     expect(topics.incarnations).toEqual([
       { name: 'orders', id: OLD, createdUs: 1, deletedUs: 2 },

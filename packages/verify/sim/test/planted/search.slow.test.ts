@@ -5,7 +5,7 @@ import { createMutants } from '../../src/planted/mutant.ts'
 import { type Finding, searchPlanted } from '../../src/planted/search.ts'
 
 describe('planted bugs', () => {
-  it('are broken, not found, if the replacement throws', async () => {
+  it('count as broken rather than found if the patched code throws', async () => {
     const patches = PLANTED_BUGS.find(({ name }) => name === 'a vote is answered before it is on disk')?.patches ?? []
     const bugs = createMutants(patches.map(({ file, find }) => plant('stale', [file, find, `${find}.length.length`])))
     const options = { first: 1, maxSeeds: 5, jobs: 1, knownSeeds: {}, onFinding: () => {}, progress: () => {} }

@@ -20,7 +20,7 @@ describe('the search for a bug', () => {
     expect([search.idle, search.hasNext, search.lowest, search.realMs]).toEqual([true, false, null, 20])
   })
 
-  it('stops after the first violation, and the lowest seed counts, whatever process was faster', () => {
+  it('stops after a violation and reports the lowest failing seed, whichever process finished first', () => {
     const search = new SeedSearch(bug, { first: 1, max: 100 })
     search.take()
     search.take()
@@ -31,7 +31,7 @@ describe('the search for a bug', () => {
     expect(search.countTo(1)).toBe(1)
   })
 
-  it('gives and counts only the seeds whose plan has the text that the bug names', () => {
+  it("yields and counts only the seeds whose plan matches the bug's filter", () => {
     const frozen = { ...bug, scenario: 'lasting-fault', with: 'lasting frozen of a broker' } as const
     const search = new SeedSearch(frozen, { first: 1, max: 2 })
     expect([search.take(), search.take(), search.take(), search.countTo(35)]).toEqual([3, 35, null, 2])
@@ -60,7 +60,7 @@ describe('the search for a bug', () => {
     ['TypeError: log.cut is not a function', true],
     ['TypeError: Cannot read properties of undefined\n    at f (/a.ts:3:9)', true],
     ['TypeError: Cannot read properties of undefined\n    at g (/a.ts:30:9)\n    at f (/a.ts:3:9)', false],
-  ])('tells a stale replacement from the effect of a bug: %j', (detail, isStale) => {
+  ])('distinguishes an outdated patch from the effect of the bug: %j', (detail, isStale) => {
     const search = new SeedSearch(bug, { first: 1, max: 100 })
     search.ran(ran(search.take() as number, 'uncaught', detail))
     expect([search.broken !== null, search.lowest === null, search.take()]).toEqual([isStale, isStale, null])

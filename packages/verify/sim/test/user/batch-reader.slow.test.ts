@@ -53,7 +53,7 @@ it.each([
   expect(first).toBe('batches')
 })
 
-it('a reader pauses after an early answer for many quiet partitions, because each request costs much', async () => {
+it('a reader backs off after an early response with many idle partitions, because such requests are expensive', async () => {
   let first = ''
   await withReader(400, async ({ read, write, sleep }) => {
     const quiet = Array.from({ length: 398 }, (_, at) => at + 2)

@@ -5,7 +5,7 @@ const ALL_TRAPS = [8, 7, 1, 2, 3, 4, 5, 6, 9, 10, 11, 12]
 const ELECTION = 2
 
 describe('a cluster that copies a topic', () => {
-  it('does not continue records that its source has lost in an election', async () => {
+  it('does not append to mirrored records that the source lost in an election', async () => {
     const { violation, paths } = await runSeed(ELECTION, 'migration')
     expect(violation).toBeNull()
     expect(paths['unclean election']).toBeGreaterThan(0)

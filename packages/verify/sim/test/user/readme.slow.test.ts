@@ -7,7 +7,7 @@ const directory = fileURLToPath(new URL('.', import.meta.url))
 /** A directory in which imports resolve, but which the type checker, linter and test runner ignore. */
 const CACHE = join(directory, '../../.cache')
 
-it('the program of the README runs, within faults, and loses nothing', async () => {
+it("the README's program runs under faults and loses nothing", async () => {
   const readme = readFileSync(join(directory, '../../README.md'), 'utf8')
   const program = /```ts\n([\s\S]*?)```/.exec(readme)?.[1] as string
   mkdirSync(CACHE, { recursive: true })

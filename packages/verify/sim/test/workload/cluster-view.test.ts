@@ -35,7 +35,7 @@ function leadersAfter(
 }
 
 describe('the metadata of a client', () => {
-  it('begins anew when another topic has the name, because its leader epochs do', () => {
+  it('is reset when a topic is recreated, because leader epochs restart', () => {
     const updates = [
       { topicId: 'old', leaderId: 2, leaderEpoch: 7 },
       { topicId: 'new', leaderId: 3, leaderEpoch: 0 },

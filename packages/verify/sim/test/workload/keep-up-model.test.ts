@@ -23,7 +23,7 @@ describe('the ideal consumer', () => {
     expect(lags({ mode: 'runBatches', callMs: 100, recordMs: 0 })).toEqual([110, 220, 220])
   })
 
-  it('allows batches of 20 ms at a round trip of 10 ms a lag of 200 ms, also after the pause', () => {
+  it('allows 200 ms of lag for 20 ms batches and a 10 ms round trip, even after the pause', () => {
     const conditions = { callMs: 20, recordMs: 0, partitions: 1, roundTripMs: 10, recordsPerSecond: 100 }
     const traffic = drawTraffic({ ...PLAN, ...conditions, mode: 'batches()', pauseMs: 1_000 }, draw())
     const usual = traffic.arrivals.filter(({ atMs }) => atMs < 2_800 || atMs > 4_100)

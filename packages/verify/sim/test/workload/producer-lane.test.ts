@@ -23,7 +23,7 @@ describe('the batches of an idempotent producer for one partition', () => {
     expect(lane.number(1, { ...ID, epoch: 1 })).toEqual({ producerId: 4, epoch: 1, sequence: 0 })
   })
 
-  it('follow the first one at once, unless it must be repeated', () => {
+  it('are sent without waiting for the first, unless it must be retried', () => {
     const lane = newLane()
     const first = add(lane)
     expect(lane.mayTake(5)).toBe(true)

@@ -72,7 +72,7 @@ describe('a Produce error', () => {
     for (const error of open) for (const acks of [-1, 1] as const) expect(excludesWrite(error, acks, 9)).toBe(false)
   })
 
-  it('NOT_LEADER_OR_FOLLOWER means that with acks=1, unless the version uses it for a failed disk', () => {
+  it('NOT_LEADER_OR_FOLLOWER rules out a write with acks=1, unless the version also uses it for disk failures', () => {
     expect(excludesWrite(ErrorCode.NOT_LEADER_OR_FOLLOWER, 1, 9)).toBe(true)
     expect(excludesWrite(ErrorCode.NOT_LEADER_OR_FOLLOWER, 1, 3)).toBe(false)
     expect(excludesWrite(ErrorCode.NOT_LEADER_OR_FOLLOWER, -1, 9)).toBe(false)

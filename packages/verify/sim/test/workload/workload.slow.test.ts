@@ -166,7 +166,7 @@ describe('the workload against three nodes on virtual time', () => {
     expect(checkHistory(history)).toEqual([])
   })
 
-  it('continues after a crash of all nodes, and marks sends without an answer as unknown', async () => {
+  it('continues after all nodes crash, and marks sends without a response as unknown', async () => {
     const run = cluster('nodes die', PLAIN)
     const { history } = run.workload
     for (let death = 0; death < 2; death++) {

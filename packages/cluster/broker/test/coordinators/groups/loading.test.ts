@@ -239,7 +239,7 @@ describe('while a partition is loading', () => {
     expect(fixture.shard.gone).toEqual(['gone/0'])
   })
 
-  test('the offsets of a topic that is deleted are removed afterwards, also if there is a new one of its name', () => {
+  test("a deleted topic's offsets are removed afterwards, even if the topic was recreated", () => {
     const fixture = new GroupFixture()
     fixture.broker.topic('again')
     const topicId = 'id-of-the-deleted-one'
@@ -252,7 +252,7 @@ describe('while a partition is loading', () => {
     expect(fixture.shard.gone).toEqual(['again/0'])
   })
 
-  test('the offsets of a deleted topic are removed again if that was not written, also if there is a new one of its name', () => {
+  test("a deleted topic's offsets are removed again after a failed write, even if the topic was recreated", () => {
     const fixture = new GroupFixture()
     fixture.broker.topic('again')
     fixture.broker.topic('other')

@@ -14,7 +14,7 @@ const heartbeat = (fixture: GroupFixture, retainedBytes: number): ErrorCode | nu
   return typeof outcome === 'number' ? outcome : (outcome?.error ?? null)
 }
 
-test('a client cannot fill the memory with members: beyond 256 MiB large ones have to come again', () => {
+test('a client cannot fill the memory with members: beyond 256 MiB, large requests must be retried', () => {
   const fixture = new GroupFixture().lead()
   fixture.commit('g', 1)
   const errorOf = (retainedBytes: number): ErrorCode | null => heartbeat(fixture, retainedBytes)

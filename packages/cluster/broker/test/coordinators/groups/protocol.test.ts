@@ -281,7 +281,7 @@ describe("a consumer group (KIP-848) over Kafka's protocol", () => {
     expect(names).not.toContain(undefined)
   })
 
-  test('the next coordinator knows for which topic of a name an offset was committed', () => {
+  test('the next coordinator knows the topic ID for which an offset was committed', () => {
     const parts = setup()
     const { client, broker } = parts
     expect(client.ask(OffsetCommitApi, 9, commit('', -1, 7)).topics[0]?.partitions[0]?.errorCode).toBe(0)

@@ -66,7 +66,7 @@ describe('when this broker becomes leader, the shard', () => {
     expect(late).toEqual([2])
   })
 
-  test('takes a request that has waited before a marker, which may end its transaction', () => {
+  test('handles a waiting request before a marker that may end its transaction', () => {
     const fixture = new CounterFixture()
     fixture.replica.refusal = ErrorCode.NOT_ENOUGH_REPLICAS
     fixture.coordinator.replicaChanged(fixture.replica)

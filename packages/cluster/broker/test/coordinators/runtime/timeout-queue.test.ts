@@ -52,7 +52,7 @@ test('finished entries do not time out, and without other entries the timer is n
   expect(time.pendingTimers).toBe(0)
 })
 
-test('an entry gets its whole time under the timer of an earlier one, and clear ends that timer', () => {
+test("an entry gets its full timeout while sharing an earlier entry's timer, and clear cancels that timer", () => {
   const { time, queue } = emptyQueue()
   for (const entry of add(1, { time, queue }, 600)) entry.isDone = true
   queue.removeDone()

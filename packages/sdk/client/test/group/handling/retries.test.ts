@@ -154,7 +154,7 @@ describe('a record whose handler fails', () => {
 })
 
 describe('a dead-letter topic', () => {
-  it('gets the record as it was, and what happened, before the record counts as handled', async () => {
+  it('receives the original record and the error before the record counts as handled', async () => {
     await using at = await scene()
     const value = Buffer.from('{"id":1}')
     const headers = [
@@ -190,7 +190,7 @@ describe('a dead-letter topic', () => {
     })
   })
 
-  it('gets at once what no attempt can fix, and what cannot be decoded', async () => {
+  it('immediately receives non-retriable and undecodable records', async () => {
     await using at = await scene()
     fill(at.cluster, ['{"id":1}', 'no JSON', '{"id":2}'])
     const consumer = at.cluster.client().consumer({ ...options, value: json<{ id: number }>() })
@@ -237,7 +237,7 @@ describe('a dead-letter topic', () => {
     })
   })
 
-  it('that cannot be written ends the consumer, and the record comes again', async () => {
+  it('that cannot be written stops the consumer, and the record is redelivered', async () => {
     await using at = await scene()
     fill(at.cluster, ['a1'])
     at.cluster.script(ProduceApi, refusing(ErrorCode.TOPIC_AUTHORIZATION_FAILED))

@@ -14,7 +14,7 @@ function fill(cluster: FakeCluster, partition: number, values: readonly string[]
 }
 
 describe('a handler', () => {
-  it.each([900, 1_500])('runs for %i records at the same time where it may', async (concurrency) => {
+  it.each([900, 1_500])('runs for %i records concurrently where the ordering allows it', async (concurrency) => {
     await using cluster = await FakeCluster.with(TOPIC)
     for (let at = 0; at < 2_000; at++) fill(cluster, 0, ['a'])
     ScriptedGroup.on(cluster)
@@ -101,7 +101,7 @@ describe('a handler', () => {
     expect(seen).toEqual([[1, null]])
   })
 
-  it('learns that its result no longer counts, and may fail then', async () => {
+  it('is aborted when its partition is lost, and may then fail', async () => {
     await using cluster = await FakeCluster.with(TOPIC)
     fill(cluster, 0, ['a'])
     const group = ScriptedGroup.on(cluster)
@@ -125,7 +125,7 @@ describe('a handler', () => {
     expect(group.committed.get(`${TOPIC}/0`) ?? 0).toBe(0)
   })
 
-  it('that hangs does not keep the answers in memory in which its next records came', async () => {
+  it('that hangs does not keep the fetch responses of later records in memory', async () => {
     await using cluster = await FakeCluster.with(TOPIC, 2)
     ScriptedGroup.on(cluster)
     const consumer = cluster.client().consumer({ group: 'billing', topics: [TOPIC] })
@@ -149,7 +149,7 @@ describe('a handler', () => {
     await running
   })
 
-  it('gets no more large records than fit into the memory for them, and the others as these are handled', async () => {
+  it('receives only as many large records at a time as fit into memory', async () => {
     await using cluster = await FakeCluster.with(TOPIC)
     const count = 100
     for (let at = 0; at < count; at++) fill(cluster, 0, ['x'.repeat(1_000)])

@@ -48,7 +48,7 @@ function coordinateTransactions(cluster: FakeCluster): readonly (readonly string
   return committed
 }
 
-describe('batches that wait', () => {
+describe('buffered batches', () => {
   it('share a transaction for a tenth of a second', async () => {
     await using cluster = await FakeCluster.with(TOPIC)
     cluster.write(TOPIC, 0, 'a', 'b', 'c', 'd', 'e')
@@ -107,7 +107,7 @@ describe('batches that wait', () => {
   it.each([
     [1_200, 2],
     [6_000, 1],
-  ])('have calls, at %i ms for each record, of at most %i', async (recordMs, size) => {
+  ])('are limited, at %i ms per record, to calls of %i records', async (recordMs, size) => {
     expect(Math.max(...(await callsFor((records) => records * recordMs)))).toBe(size)
   })
 
@@ -134,11 +134,11 @@ describe('batches that wait', () => {
     expect(sizes.length).toBeLessThan(10)
   })
 
-  it('come again one by one after their shared call has failed', async () => {
+  it('are redelivered one by one after their shared call has failed', async () => {
     expect((await callsFor(() => 150, 3)).slice(0, 5)).toEqual([1, 2, 4, 1, 1])
   })
 
-  it('share no call with a batch that has failed, however late it comes again', async () => {
+  it('share no call with a failed batch, however late it is redelivered', async () => {
     await using cluster = await FakeCluster.with(TOPIC)
     cluster.write(TOPIC, 0, ...Array.from({ length: 40 }, (_, at) => String(at)))
     ScriptedGroup.on(cluster)
@@ -160,7 +160,7 @@ describe('batches that wait', () => {
     expect(givenUp).toEqual(['10'])
   })
 
-  it('all come again after an abort, and have a transaction each for a while', async () => {
+  it('are all redelivered after an abort, in separate transactions for a while', async () => {
     await using cluster = await FakeCluster.with(TOPIC)
     cluster.write(TOPIC, 0, 'a', 'b', 'c')
     ScriptedGroup.on(cluster)
@@ -224,7 +224,7 @@ describe('a transaction during a rebalance', () => {
 })
 
 describe('an aborted transaction', () => {
-  it("has no offset committed by a late repetition of the commit with which a group begins at 'latest'", async () => {
+  it('does not have its offset committed by a late retry of the start offset commit', async () => {
     await using cluster = await FakeCluster.with(TOPIC, 2)
     const refused = Promise.withResolvers<void>()
     let isNew = false
@@ -286,7 +286,7 @@ describe('an aborted transaction', () => {
     expect(seen).toEqual(['old 2', 'new 0'])
   })
 
-  it("leaves the offset where a group with 'latest' began, so that its records come after a restart", async () => {
+  it("keeps the start offset of a group with 'latest', so that its records are redelivered after a restart", async () => {
     await using cluster = await FakeCluster.with(TOPIC)
     cluster.write(TOPIC, 0, 'old')
     const group = ScriptedGroup.on(cluster)

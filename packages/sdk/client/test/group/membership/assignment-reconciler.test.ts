@@ -5,7 +5,7 @@ const FIRST = { topic: 'orders', partition: 0 }
 const SECOND = { topic: 'orders', partition: 1 }
 
 describe('an assignment', () => {
-  it('counts also when it arrives at the moment at which the one before is done', async () => {
+  it('is applied even if it arrives just as the previous one completes', async () => {
     let isNew = true
     const reconciler: AssignmentReconciler = new AssignmentReconciler({
       listener: {

@@ -27,7 +27,7 @@ function sizes(assignments: Assignments): number[] {
 describe('the cooperative assignor', () => {
   const assign = ASSIGNORS['cooperative-sticky']
 
-  test('ends with each partition at one subscriber, however members come, go and subscribe', () => {
+  test('assigns each partition to exactly one subscriber after any joins, leaves and subscription changes', () => {
     const steps = array(record({ joins: nat(3), leaves: nat(6), topics: subarray(TOPICS, { minLength: 1 }) }), {
       minLength: 1,
       maxLength: 8,
@@ -79,7 +79,7 @@ describe('the cooperative assignor', () => {
     for (const id of ['m1', 'm2']) expect(last.get(id)).toEqual(given.get(id))
   })
 
-  test('gives away what a member no longer subscribes to only when the member has ended it', () => {
+  test('reassigns a partition of an unsubscribed topic only after its owner has revoked it', () => {
     const partitionsOf = (): number[] => numbersBelow(2)
     const before = new Map([
       [

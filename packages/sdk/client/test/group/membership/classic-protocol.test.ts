@@ -51,7 +51,7 @@ const NO_MEMBER = {
 }
 
 describe('a member of a classic group', () => {
-  it('leaves when it is closed while the group gives it its id', async () => {
+  it('leaves the group if it is closed while waiting for its member ID', async () => {
     await using cluster = await FakeCluster.with(TOPIC)
     const { promise: closed, resolve: close } = Promise.withResolvers<void>()
     cluster.script(JoinGroupApi, async ({ request: { memberId, protocolType } }) => {
@@ -113,7 +113,7 @@ describe('a member of a classic group', () => {
     expect(cluster.count(LeaveGroupApi)).toBeGreaterThan(0)
   })
 
-  it('keeps its partitions when a commit reaches the group between its next generation and the news of it', async () => {
+  it('keeps its partitions if it commits before learning of a new generation', async () => {
     await using cluster = await FakeCluster.with(TOPIC)
     cluster.write(TOPIC, 0, 'a')
     const group = ClassicGroup.on(cluster)
@@ -270,7 +270,7 @@ describe('the leader of a classic group', () => {
     process.off('warning', warn)
   })
 
-  it('stops with the topics to grant when its assignment is denied', async () => {
+  it('stops and names the topics to grant when its assignment is denied', async () => {
     await using cluster = await FakeCluster.with(TOPIC)
     const denied = { errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED, protocolType: null, protocolName: null }
     cluster.script(SyncGroupApi, () => ({ ...denied, throttleTimeMs: 0, assignment: new Uint8Array() }))

@@ -6,7 +6,7 @@ import { within } from '../../promises.ts'
 import { ScriptedGroup } from '../scripted-group.ts'
 
 describe('a member of a group in which the coordinator assigns the partitions', () => {
-  it('gets an assignment again whose answer was lost', async () => {
+  it('receives its assignment again after a lost response', async () => {
     await using cluster = await FakeCluster.with('orders', 2)
     const group = ScriptedGroup.on(cluster)
     group.assign([0])
@@ -38,7 +38,7 @@ describe('a member of a group in which the coordinator assigns the partitions', 
     await running
   })
 
-  it('reads what it knows while a broker does not know of another topic', async () => {
+  it('reads the known topics while a broker does not know another topic', async () => {
     await using cluster = await FakeCluster.start()
     for (const topic of ['orders', 'returns']) {
       cluster.topic(topic)

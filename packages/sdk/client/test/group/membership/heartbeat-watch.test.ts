@@ -37,8 +37,8 @@ async function connection() {
   return { near, far: far as typeof near }
 }
 
-describe('the watch over the heartbeats of a member', () => {
-  it('ends the member once when the coordinator was silent for most of the session', async () => {
+describe('the heartbeat watch', () => {
+  it('expires the member once if the coordinator is silent for most of the session', async () => {
     const { watch, seen, clock } = watched()
     watch.confirmed(0)
     clock.nowMs = 600
@@ -63,7 +63,7 @@ describe('the watch over the heartbeats of a member', () => {
     expect(seen.expired).toBe(1)
   })
 
-  it('ends the member also when the clock was set back', () => {
+  it('expires the member even if the clock was set back', () => {
     const { watch, seen, clock } = watched()
     clock.nowMs = 3_600_000
     watch.confirmed(watch.now())
@@ -75,7 +75,7 @@ describe('the watch over the heartbeats of a member', () => {
     expect(seen.expired).toBe(1)
   })
 
-  it('reads the answers that came while this process was busy before it ends the member', async () => {
+  it('reads the responses that arrived while the process was busy before it expires the member', async () => {
     const { watch, seen, clock } = watched()
     const { near, far } = await connection()
     watch.confirmed(0)
@@ -89,7 +89,7 @@ describe('the watch over the heartbeats of a member', () => {
     expect(seen.expired).toBe(0)
   })
 
-  it('reads nothing more when others may have the work already', async () => {
+  it('reads no more responses once other members may own the work', async () => {
     const { watch, seen, clock } = watched()
     const { near, far } = await connection()
     let expiredBefore = 0
@@ -104,7 +104,7 @@ describe('the watch over the heartbeats of a member', () => {
     expect(expiredBefore).toBe(1)
   })
 
-  it('sends heartbeats while earlier ones have no answer, but not any number of them', async () => {
+  it('sends a limited number of overlapping heartbeats', async () => {
     let sent = 0
     const answer = Promise.withResolvers<void>()
     watched(() => {

@@ -63,7 +63,7 @@ describe('a session', () => {
     expect(at.confirmation).not.toBeNull()
   })
 
-  it('is certain again after the answer to a recent request, not to an old one', async () => {
+  it('is confirmed by the response to a recent request, but not to an old one', async () => {
     const at = new Scene().confirm()
     at.wallMs++
     const earlierMs = at.session.now()

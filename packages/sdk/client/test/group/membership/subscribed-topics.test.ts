@@ -58,7 +58,7 @@ it('a member with a pattern finds a new topic within seconds', async () => {
   await running
 })
 
-it('new topics are looked for less often only where their list always takes long', () => {
+it('topic discovery slows down only if listing topics is consistently slow', () => {
   const cluster = { options: { metadataMaxAgeMs: 300_000 } } as Cluster
   const topics = new SubscribedTopics(cluster, [/orders-.*/])
   // The third listing is a one-off delay, as during an election.

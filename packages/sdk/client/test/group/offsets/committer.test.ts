@@ -59,7 +59,7 @@ describe('a commit that the program does not wait for', () => {
 })
 
 describe('a commit of offsets that the program has kept', () => {
-  it('does not undo that of another member when the partition was lost and given back, unless the program goes back', async () => {
+  it("does not undo another member's commit in a regained partition, unless the application seeks back", async () => {
     await using cluster = await FakeCluster.with(TOPIC)
     cluster.write(TOPIC, 0, 'a', 'b', 'c', 'd')
     const group = ScriptedGroup.on(cluster)
@@ -98,7 +98,7 @@ describe('a commit of offsets that the program has kept', () => {
 })
 
 describe('a commit whose answer is missing', () => {
-  it('does not keep the program from going back to the offset before', async () => {
+  it('does not prevent committing the previous offset again', async () => {
     await using cluster = await FakeCluster.with(TOPIC)
     cluster.write(TOPIC, 0, 'a', 'b')
     let isLost = false

@@ -122,7 +122,7 @@ describe("a group that begins with 'latest'", () => {
     await second.close()
   })
 
-  it('begins at the end of each partition that was there, also if another member was faster with its own', async () => {
+  it('starts at the end of each existing partition, even if another member committed its start first', async () => {
     await using cluster = await FakeCluster.with(TOPIC, 2)
     for (const partition of [0, 1]) cluster.write(TOPIC, partition, 'old')
     const group = ScriptedGroup.on(cluster)
@@ -152,7 +152,7 @@ describe("a group that begins with 'latest'", () => {
     expect(second.seen).toEqual(['new'])
   })
 
-  it('reads each partition of such a topic, also if another member was faster with its own', async () => {
+  it('reads each partition of such a topic, even if another member committed its start first', async () => {
     await using cluster = await FakeCluster.with('orders-a', 2)
     const group = ScriptedGroup.on(cluster)
     const first = read(cluster, { topics: [/orders-.*/] })

@@ -90,7 +90,7 @@ function first(cluster: FakeCluster, add: () => void): void {
 }
 
 describe('a transaction', () => {
-  it('has an epoch of its own: from the end of the one before in new clusters, from a request in old ones', async () => {
+  it('has its own epoch: from the previous EndTxn on new clusters, from InitProducerId on old ones', async () => {
     for (const version of [2, 1] as const) {
       await using cluster = await coordinating(version)
       const producer = producerOf(cluster)
@@ -114,7 +114,7 @@ describe('a transaction', () => {
     expect(ends(cluster)).toEqual(['commit 0', 'commit 0'])
   })
 
-  it('does not run again when it may be committed, and settles that before the next one', async () => {
+  it('is not rerun if its outcome is unknown, and is resolved before the next transaction', async () => {
     await using cluster = await coordinating(2)
     const producer = producerOf(cluster)
     let isLost = true
@@ -204,7 +204,7 @@ describe('a transaction', () => {
     expect(reported).toEqual(['committed'])
   })
 
-  it('is aborted when a record fails, also one that nobody awaits, and runs again only if it may', async () => {
+  it('is aborted when a record fails, even an unawaited one, and is retried only if allowed', async () => {
     await using cluster = await coordinating(2)
     const producer = producerOf(cluster)
     const refuse = ({ request }: { readonly request: ProduceRequest }): ReturnType<typeof answerAll> =>
@@ -370,7 +370,7 @@ describe('a consumer that runs in transactions', () => {
     return handled
   }
 
-  it('finds out what has become of a commit without an answer, and goes on behind it', async () => {
+  it('resolves the outcome of an unanswered commit, and continues after it', async () => {
     expect(await handledAfter('committed')).toEqual(['a1', 'b1'])
   })
 

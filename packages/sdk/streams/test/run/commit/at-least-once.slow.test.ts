@@ -37,7 +37,7 @@ it('the last result of a window has all of its records after a crash', async () 
   expect(closed.findLast(({ value }) => value?.start === 1000)?.value?.n).toBe(4)
 })
 
-it('a worker that stood still writes no older results after those of the next one', async () => {
+it('a stalled worker does not write stale results after those of its successor', async () => {
   const visitsOf = (...pages: readonly string[]) => pages.map((value) => ({ key: 'ada', value }))
   await using cluster = await startCluster({ topics: { visits: { records: visitsOf('home', 'stop') } } })
   const members = async () => (await cluster.client.admin.groups.describe(['visits']))[0]?.members.length
@@ -72,7 +72,7 @@ it('a commit waits for a slow rebalance, so that the worker neither stops nor re
   expect(await cluster.records('counts', { value: json() })).toMatchObject([{ value: { n: 1 } }])
 })
 
-it('a transaction that a worker with exactlyOnce has left open hides no later state', async () => {
+it('an open transaction left by an exactlyOnce worker does not hide later state', async () => {
   const visits = [{ key: 'ada', value: 'home' }]
   await using cluster = await startCluster({ topics: { visits: { records: visits } }, timeoutMs: 60_000 })
   const start = async () =>

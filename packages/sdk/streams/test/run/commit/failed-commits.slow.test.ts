@@ -34,18 +34,18 @@ async function batchSizesAfter(errors: readonly Error[]): Promise<unknown[]> {
   return producers.mock.calls.flatMap(([options]) => options?.maxBatchBytes ?? [])
 }
 
-it('goes on with the same batch size after a timeout and what follows from it', async () => {
+it('keeps its batch size after a timeout and its follow-on errors', async () => {
   const others = [aborted, refusal(ErrorCode.INVALID_PRODUCER_EPOCH), refusal(ErrorCode.INVALID_TXN_STATE)]
   const sizes = await batchSizesAfter(others.map((other) => new SendAllError([timeout, other])))
   expect(new Set(sizes)).toEqual(new Set([900_000]))
 })
 
-it('stops if one of the errors of a commit does not pass', async () => {
+it('stops if any error of a commit is permanent', async () => {
   const error = new SendAllError([timeout, aborted, refusal(ErrorCode.UNSUPPORTED_COMPRESSION_TYPE)])
   await expect(batchSizesAfter([error])).rejects.toBe(error)
 })
 
-it('stops with the denial if that is not the first error of a commit', async () => {
+it('stops with the authorization error even if it is not the first error of a commit', async () => {
   const denial = refusal(ErrorCode.TOPIC_AUTHORIZATION_FAILED)
   await expect(batchSizesAfter([new SendAllError([timeout, aborted, denial])])).rejects.toBe(denial)
 })

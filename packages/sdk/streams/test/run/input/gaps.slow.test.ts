@@ -81,7 +81,7 @@ it('notices on another disk that the topic of a table was created again', async 
   expect(await results(cluster, next, 2)).toEqual(['"Ada"', '"nobody"'])
 })
 
-it('a table loses the values of its old topic if the offset in the new one was set', async () => {
+it('a table drops its old values if its topic was recreated and its offset set manually', async () => {
   await using cluster = await startCluster(WITH_ADA)
   const app = await withoutUsers(cluster)
   await cluster.client.admin.groups.alterOffsets('shop', [{ topic: 'users', partition: 0, offset: 0 }])

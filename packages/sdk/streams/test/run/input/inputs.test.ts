@@ -6,7 +6,7 @@ import { Inputs } from '../../../src/run/input/inputs.ts'
 
 const DEPS = { world: PROCESS, settings: { clock: null }, idleMs: 400, watch: { outage: { isRecent: false } } }
 
-it('the clock of a task stands still while nobody knows whether its inputs are silent', async () => {
+it("a task's clock pauses while it cannot tell whether its inputs are idle", async () => {
   await using cluster = await createTestCluster({ topics: { lines: {} } })
   const inputs = new Inputs({ ...DEPS, client: cluster.client }, [{ topic: 'lines', partition: 0, offset: 0 }], 200)
   const behindMs = (): number => Date.now() - inputs.clock()
@@ -19,7 +19,7 @@ it('the clock of a task stands still while nobody knows whether its inputs are s
   inputs.close()
 })
 
-it('the clock of a task does not jump when that of the machine is corrected', async () => {
+it("a task's clock does not jump when the system clock is corrected", async () => {
   await using cluster = await createTestCluster({ topics: { lines: {} } })
   const inputs = new Inputs({ ...DEPS, client: cluster.client }, [{ topic: 'lines', partition: 0, offset: 0 }], 60_000)
   const before = inputs.clock()

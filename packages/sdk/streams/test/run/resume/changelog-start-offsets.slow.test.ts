@@ -28,7 +28,7 @@ it('refuses a version with another kind of aggregate of the same name', async ()
 })
 
 it.each(['the same disk', 'another disk'])(
-  'a step begins without state if an earlier one of its name was given up, on %s',
+  'a step starts empty if an earlier step with its name was dropped, on %s',
   async (disk) => {
     await using cluster = await startCluster({ topics: { orders: { records: order(5) } } })
     const stateDir = await stateFolder()
@@ -99,7 +99,7 @@ async function counts(cluster: TestCluster): Promise<unknown> {
   return Object.fromEntries(found.map(({ key, value }) => [key, value?.n]))
 }
 
-it('a table has the old values of what has changed since the last commit, also on another disk', async () => {
+it('a table restores the old values of keys changed since the last commit, even on a new disk', async () => {
   await using cluster = await startCluster(COMPACTED)
   const first = await startWorker(cluster, cities(), { stateDir: await stateFolder() })
   await sendUser(cluster, 'ann', 'Bern')
@@ -111,7 +111,7 @@ it('a table has the old values of what has changed since the last commit, also o
   await expect.poll(() => counts(cluster)).toMatchObject({ Bern: 0, Basel: 1 })
 })
 
-it('a table whose topic was created again loses the values of the old one, if it may go on', async () => {
+it('a table drops its old values when its topic is recreated, if it is allowed to continue', async () => {
   const records = ['ann', 'bob'].map((key) => ({ key, value: { city: 'Bern' } }))
   await using cluster = await startCluster({ topics: { users: { records } } })
   const stateDir = await stateFolder()
@@ -127,7 +127,7 @@ it('a table whose topic was created again loses the values of the old one, if it
   await expect.poll(() => counts(cluster)).toEqual({ Bern: 0, Chur: 1 })
 })
 
-it('a table deletes a key, although its topic has forgotten the deletion while no worker ran', async () => {
+it('a table deletes a key whose tombstone was compacted away while no worker ran', async () => {
   await using cluster = await startCluster(COMPACTED)
   const stateDir = await stateFolder()
   const first = await startWorker(cluster, cities(), { stateDir })
@@ -143,7 +143,7 @@ it('a table deletes a key, although its topic has forgotten the deletion while n
   await expect.poll(() => counts(cluster)).toMatchObject({ Bern: 0 })
 })
 
-it('a table deletes all keys that its topic has forgotten, although the task fails after some of them', async () => {
+it('a table deletes all keys with lost tombstones, even if the task fails partway', async () => {
   const keys = Array.from({ length: 20 }, (_, at) => `${at}`)
   const records = keys.map((key) => ({ key, value: { city: 'Bern' } }))
   await using cluster = await startCluster({ topics: { users: { records } } })
@@ -167,7 +167,7 @@ it('a table deletes all keys that its topic has forgotten, although the task fai
   expect(left).toBeLessThan(0)
 })
 
-it('a table keeps the keys that its topic has in other bytes than the state', async () => {
+it('a table keeps keys that its topic and its state encode differently', async () => {
   const records = ['{ "name": "ann", "id": 1 }', '{"name":"bob","id":2}'].map((key) => ({ key, value: '1' }))
   await using cluster = await startCluster({
     topics: { visits: { configs: { 'cleanup.policy': 'compact' }, records } },
@@ -192,7 +192,7 @@ it('a table keeps the keys that its topic has in other bytes than the state', as
   expect(await totals(3)).toBe('{"total":3}')
 })
 
-it('a table has its values on another disk, too, although its topic deletes old records', async () => {
+it('a table is restored on a new disk even though its topic deletes old records', async () => {
   const records = [{ key: '7', value: '"ada"' }]
   await using cluster = await startCluster({ topics: { users: { records }, orders: {} } })
   const shop = version((orders) => orders.to('copies'))
@@ -211,7 +211,7 @@ it('a table has its values on another disk, too, although its topic deletes old 
   expect(out.map(({ value }) => value)).toEqual(['"ada"', '"ada"'])
 })
 
-it('a table keeps its values when a new version replaces the first input of its part', async () => {
+it('a table keeps its values when a new version replaces the first input of its sub-topology', async () => {
   const records = [{ key: '7', value: '"ada"' }]
   await using cluster = await startCluster({ topics: { users: { records }, orders: {}, sales: {} } })
   const joining = (topic: string): App => {
@@ -233,7 +233,7 @@ it('a table keeps its values when a new version replaces the first input of its 
   expect(out.map(({ value }) => value)).toEqual(['"ada"', '"ada"'])
 })
 
-it('goes on with a table of an earlier version, which had no changelog', async () => {
+it('resumes a table from an earlier release, which had no changelog', async () => {
   const records = ['ann', 'bob'].map((key) => ({ key, value: { city: 'Bern' } }))
   await using cluster = await startCluster({ topics: { users: { records } } })
   const { admin } = cluster.client
@@ -254,7 +254,7 @@ it('goes on with a table of an earlier version, which had no changelog', async (
   }
 })
 
-it('reads all of an input that is created again while it runs', async () => {
+it('reads an input from the start if it is recreated while the worker runs', async () => {
   await using cluster = await startCluster({ topics: { orders: { records: [...order(1), ...order(2)] } } })
   const { admin } = cluster.client
   const copying = version((orders) => orders.to('copies'))

@@ -26,7 +26,7 @@ const withUser = (): App =>
       .to('out'),
   )
 
-it('a table keeps the values that its topic has forgotten, on each disk', async () => {
+it('a table keeps values that its topic has deleted, on any disk', async () => {
   await using cluster = await startCluster({
     topics: { users: { records: [{ key: 'ada', value: '"Ada"' }] }, orders: {} },
   })
@@ -62,7 +62,7 @@ it('a new table has the values of a topic that was read before', async () => {
   expect(await results(cluster, 2)).toEqual(['"Ada"', '"Ada"'])
 })
 
-it('refuses to count records twice behind an internal topic, and computes a step with another name again', async () => {
+it('refuses to count records twice after a repartition topic, and recomputes a renamed step', async () => {
   await using cluster = await startCluster({ topics: { orders: { records: [order, order] } } })
   const counting = (name: string): App =>
     shop((orders) =>
@@ -113,7 +113,7 @@ async function outcomeOf(cluster: TestCluster, stateDir: string, known: number):
   return message
 }
 
-it('goes on with its state on another disk if its only input was created again, and it may', async () => {
+it('keeps its state on a new disk when its only input is recreated, if allowed to continue', async () => {
   await using cluster = await startCluster({ topics: { orders: { records: [order, order] } } })
   await runUntil(cluster, 2, await stateFolder())
   await cluster.client.admin.deleteTopic('orders')
@@ -125,7 +125,7 @@ it('goes on with its state on another disk if its only input was created again, 
   expect((await results(cluster, 3)).at(-1)).toBe('{"n":3}')
 })
 
-it('refuses to go on without the state if a changelog was deleted, until the step has another name', async () => {
+it('refuses to continue after a changelog was deleted, until the step is renamed', async () => {
   await using cluster = await startCluster({ topics: { orders: { records: [order, order] } } })
   const stateDir = await stateFolder()
   await runUntil(cluster, 2, stateDir)

@@ -10,7 +10,7 @@ import type { ChannelTimes } from '../../../src/task/event-time.ts'
 /** The default of `offset.metadata.max.bytes`. */
 const MAX_METADATA = 4096
 
-it.each([3, 400, 3000])('a task behind %i quiet partitions commits how far they are', (partitions) => {
+it.each([3, 400, 3000])('a task downstream of %i idle partitions commits their watermarks', (partitions) => {
   const app = streams('counts')
   const orders = app.stream('orders').keyBy(() => 'all')
   orders.aggregate('all', { n: count() })
@@ -37,7 +37,7 @@ it.each([3, 400, 3000])('a task behind %i quiet partitions commits how far they 
   expect(found).toEqual(partitions < 1000 ? times : { '': [start, null] })
 })
 
-it('a task finds where its stores begin, although the program does not read the topic any more that says it', () => {
+it('a task finds its changelog start offsets in the commit of a topic that it no longer reads', () => {
   const partOf = (topics: readonly string[]): SubTopology => {
     const app = streams('counts')
     app.stream(topics).aggregate('all', { n: count() })

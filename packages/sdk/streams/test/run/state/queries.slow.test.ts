@@ -139,7 +139,7 @@ it('a query right after the start waits for the state, also of a task that comes
   expect(await Promise.all(values)).toEqual(keys.map(() => ({ n: 1 })))
 })
 
-it('entries go on when their task starts again, and reject when it has moved away', async () => {
+it('iterating entries survives a task restart, and rejects if the task moves away', async () => {
   // Each partition has more than a page.
   const keys = Array.from({ length: 1_200 }, (_, at) => `key ${at}`)
   await using cluster = await counted(keys, 2)
@@ -183,7 +183,7 @@ it('a query for a task that cannot start ends after its timeout, or with the wor
   expect(await all(store.entries())).toEqual([])
 })
 
-it('a query that waits for a task gets the error with which it stops the worker', async () => {
+it('a waiting query rejects with the error that stops the worker', async () => {
   await using cluster = await counted(['a'], 1)
   await cluster.client.admin.groups.delete('counts')
   await using worker = await startWorker(cluster, counts(), { stateDir: await stateFolder(), ...LONG_WAIT })

@@ -19,7 +19,7 @@ async function totals(cluster: TestCluster, results: number): Promise<unknown> {
   return Object.fromEntries(found.map(({ key, value }) => [key, value?.n]))
 }
 
-it('begins without state in a new cluster, also if the disk has one of the same application', async () => {
+it('starts empty on a new cluster, even if the disk has state of the same application', async () => {
   const stateDir = await stateFolder()
   for (const text of ['aab', 'abcde']) {
     await using cluster = await startCluster({ topics: { letters: { records: letters(text) } } })
@@ -53,7 +53,7 @@ it.each(['exactlyOnce', 'atLeastOnce'] as const)(
   },
 )
 
-it('begins anew when the offsets and all internal topics were deleted, and refuses when some were', async () => {
+it('starts over if the offsets and all internal topics were deleted, and refuses if only some were', async () => {
   await using cluster = await startCluster({ topics: { letters: { records: letters('aa') } } })
   const { admin } = cluster.client
   const app = streams('counts', { idle: '100ms' })
@@ -102,7 +102,7 @@ it('has a directory for each task, whatever the name of the topic', async () => 
   expect(await totals(cluster, 1)).toEqual({ a: 1 })
 })
 
-it('topics that are joined with a common one get as many partitions', async () => {
+it('topics that are joined with a common topic get the same partition count', async () => {
   await using cluster = await startCluster({
     topics: { small: { partitions: 2 }, other: { partitions: 2 }, large: { partitions: 3 } },
   })

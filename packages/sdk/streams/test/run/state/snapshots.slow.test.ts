@@ -91,7 +91,7 @@ it('takes an older snapshot if an object of the newest is missing, and none if a
   expect(existsSync(join(directory, 'none'))).toBe(false)
 })
 
-it('an upload or a download that ends in the middle leaves nothing that looks whole', async () => {
+it('an interrupted upload or download leaves nothing that looks complete', async () => {
   const directory = await stateFolder()
   const inner = new DirectoryStorage(await stateFolder())
   await using state = await openState(join(directory, 'task'))
@@ -160,7 +160,7 @@ it('queries wait while the state is copied', async () => {
   expect(bytes).toBeGreaterThan(500_000)
 })
 
-it('a new worker begins with the newest snapshot, also after the clock of one was a day ahead', async () => {
+it("a new worker uses the newest snapshot, even if an earlier worker's clock was a day ahead", async () => {
   const storage = new DirectoryStorage(await stateFolder())
   await using state = await openState(join(await stateFolder(), 'task'))
   const save = async (count: number): Promise<void> => {

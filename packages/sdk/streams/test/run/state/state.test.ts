@@ -27,7 +27,7 @@ it('the pages of a range have each of its entries once, in both directions', asy
       }
 })
 
-it('a query that goes on after the task has ended here can be repeated', async () => {
+it('a query that continues after its task has stopped fails with a retriable error', async () => {
   const state = await openState(join(await stateFolder(), 'task'))
   const changes = [1, 2].map((at) => ({ store: 'own', key: keyOf(at), value: keyOf(at), timestamp: 0 }))
   await state.write(changes, {})

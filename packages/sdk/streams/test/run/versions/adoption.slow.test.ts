@@ -130,7 +130,7 @@ it('a row of a left join is adopted although a function fails for its right side
   expect(await results(cluster)).toEqual({ all: { n: 1 } })
 })
 
-it('a row that was left out for its headers is not retracted, although the adoption cannot end', async () => {
+it('a row filtered out by its headers is not retracted, even though adoption cannot finish', async () => {
   const visible = (): App => {
     const app = streams('app')
     const users = app.table('users').filter((_, record) => record.headers.length > 0)
@@ -151,7 +151,7 @@ it('a row that was left out for its headers is not retracted, although the adopt
   expect(await results(cluster)).toEqual({ all: { n: 2 } })
 })
 
-it('recorded rows are void after a rollback to a release that commits no start offsets', () => {
+it('recorded rows are discarded after a rollback to a release that commits no start offsets', () => {
   const topology = pricedLines({}).topology()
   const store = 'priced-emitted-left'
   const subTopology = topology.parts.find(({ stores }) => stores.some(({ name }) => name === store)) as SubTopology

@@ -32,7 +32,7 @@ it('a worker of the old version can start again, and leaves the tasks to the new
   await expect(startWorker(cluster, version(false), { stateDir })).rejects.toThrow('latest loses its state')
 })
 
-it('an old version does not replace a newer one while nobody can tell whether that runs', async () => {
+it('an old version does not replace a newer one that may still be running', async () => {
   await using cluster = await startCluster({ topics: { orders: {} } })
   const { client } = cluster
   const version = (topic: string): Topology => {
@@ -58,7 +58,7 @@ it('an old version does not replace a newer one while nobody can tell whether th
   expect((await check('old')).version).toBe(3)
 })
 
-it('a new version that reads one more topic first doubles no result', async () => {
+it('a new version that adds a topic as its first input produces no duplicates', async () => {
   await using cluster = await startCluster({ topics: { orders: { partitions: 2 }, refunds: { partitions: 2 } } })
   const value = json<string>()
   const [called, answered] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
@@ -106,7 +106,7 @@ it('a new version that separates two inputs reads both', async () => {
 })
 
 it.each(['separates', 'joins'])(
-  'a new version that %s two inputs doubles no result beside an old worker',
+  'a new version that %s two inputs produces no duplicates alongside an old worker',
   async (change) => {
     await using cluster = await startCluster({ topics: { orders: { partitions: 2 }, refunds: { partitions: 2 } } })
     const start = async (isNext: boolean): Promise<Worker> => {
@@ -200,7 +200,7 @@ it('an old worker refuses a task in which a newer version has state that it woul
   await expect(old.finished).rejects.toThrow('added loses its state')
 })
 
-it('a check says what a start would do, and neither changes anything if it refuses', async () => {
+it('check predicts the outcome of a start, and a refusal by either changes nothing', async () => {
   await using cluster = await startCluster({ topics: { orders: {}, refunds: {} } })
   const version = (topic: string, step = 'totals'): App => {
     const app = streams('shop')

@@ -29,7 +29,7 @@ function replaced(partition: number): Operation[] {
 }
 
 describe('a loss that the operator accepted', () => {
-  it('excuses missing records from before, only in its partition', () => {
+  it('excuses earlier missing records, but only in the affected partition', () => {
     const losses = new Map([['t-0', 50]])
     expect(fail(replaced(0), losses)).toEqual([])
     expect(fail(replaced(1), losses)).toContain('inconsistent-offsets')
@@ -76,7 +76,7 @@ describe('a loss that the operator accepted', () => {
     expect(fail([claim('a', 10), claim('b', 110)], new Map([['t-0', 50]]))).toEqual(['two-owners'])
   })
 
-  it('allows an end of the epoch below the position of a client', () => {
+  it("allows an epoch end offset below a client's position", () => {
     const polled = operation('poll', '', { endedUs: 110, offset: 0 })
     const lookup: Operation = { ...polled, kind: 'lookup', values: [], asked: 'epoch-end', from: 9, answer: 3 }
     expect(fail([lookup], new Map([['t-0', 50]]))).toEqual([])

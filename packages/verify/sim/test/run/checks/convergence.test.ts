@@ -30,12 +30,12 @@ describe('the active controller', () => {
   const node = (active: boolean, term: number): SimNode =>
     ({ running: { controller: { active, status: { term } } } }) as unknown as SimNode
 
-  it('is the newest of those that take themselves for it', () => {
+  it('is the newest of the controllers that consider themselves active', () => {
     const nodes = [node(true, 2), node(true, 3), node(false, 4)]
     expect(activeController(nodes)).toBe(nodes[1]?.running?.controller)
   })
 
-  it('may be nobody', () => {
+  it('may not exist', () => {
     expect(activeController([node(false, 2), { running: null } as unknown as SimNode])).toBeNull()
   })
 })

@@ -26,7 +26,7 @@ const sent = [
 ]
 
 describe('damage that clients found', () => {
-  it('does not count as a value, nor do later batches of the response, and the next poll has a new position', () => {
+  it('is dropped along with the rest of the response, and the next poll counts as a seek', () => {
     const polls = [
       operation('poll', 1, [
         ['x', 2],

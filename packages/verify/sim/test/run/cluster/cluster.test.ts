@@ -40,7 +40,7 @@ describe('the operator', () => {
     expect(node.wipes()).toBe(0)
   })
 
-  it('begins to count anew when a start went well in between', () => {
+  it('resets the failure count after a successful start', () => {
     const node = oneNode()
     const refused: NodeExit = { how: 'fatal', code: 'store-failed', cause: FOREIGN }
     for (let times = 0; times < 3; times++) node.end(refused)

@@ -18,7 +18,7 @@ async function operated(
   return report.trace.map(({ atUs, who, text }) => [atUs, `${who}: ${text}`])
 }
 
-it('controllers that move one after the other are found at once, also by brokers', async () => {
+it('controllers that change addresses one by one are found immediately, including by brokers', async () => {
   const move = (node: number, atUs: number): Action => ({ kind: 'new-address', atUs, forUs: S / 10, nodes: [node] })
   const result = await operated([
     move(2, 5 * S),
@@ -32,7 +32,7 @@ it('controllers that move one after the other are found at once, also by brokers
   ).toEqual([])
 })
 
-it('a second node with a used id is refused, with an empty disk and with a copy', async () => {
+it('a second node with the same ID is rejected, whether its disk is empty or a copy', async () => {
   const second = (atUs: number, disk: 'empty' | 'copy'): Action => ({
     kind: 'second-node',
     atUs,
@@ -46,7 +46,7 @@ it('a second node with a used id is refused, with an empty disk and with a copy'
   expect(texts.some((text) => text.startsWith('node1-second-2: stopped itself'))).toBe(true)
 })
 
-it('a cluster that began with one node keeps its id when that has another disk, another first directory, and no vote for a while', async () => {
+it('a cluster keeps its ID when its founding node gets a new disk, a new first directory, or temporarily loses its vote', async () => {
   const result = await operated(
     [
       { kind: 'unmount', atUs: 4 * S, forUs: 2 * S, node: 1, directory: 0 },
@@ -58,7 +58,7 @@ it('a cluster that began with one node keeps its id when that has another disk, 
   expect(result.filter(([, text]) => text.includes('creating a new cluster'))).toHaveLength(1)
 })
 
-it('a node that sees that a disk is not mounted goes on without it, and waits for the one with the metadata log', async () => {
+it('a node runs without an unmounted data disk, but waits for the disk with the metadata log', async () => {
   const unmount = (directory: number, atUs: number): Action => ({
     kind: 'unmount',
     atUs,

@@ -24,17 +24,17 @@ function elections(
 }
 
 describe('the operator of a healed cluster', () => {
-  it('has a partition led again that waits for copies which nobody has, once it has waited long', () => {
+  it('forces an election after a long wait if no complete replica exists', () => {
     expect(elections({}, true, 10)).toEqual([])
     expect(elections({}, true, 11)).toEqual(['events-0'])
     expect(elections({}, true, 21)).toEqual(['events-0', 'events-0'])
   })
 
-  it('never touches one whose better copy may come back', () => {
+  it('never forces an election if a more complete replica may return', () => {
     expect(elections({}, false, 100)).toEqual([])
   })
 
-  it.each([{ leader: 1, isr: [1] }, { elr: [2] }])('lets the cluster see to %j', (state) => {
+  it.each([{ leader: 1, isr: [1] }, { elr: [2] }])('does not intervene in a partition with %j', (state) => {
     expect(elections(state, true, 100)).toEqual([])
   })
 })

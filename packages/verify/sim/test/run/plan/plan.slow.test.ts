@@ -44,7 +44,7 @@ describe('a plan', () => {
     expect(plans.filter(({ acts }) => acts.length === 0).length).toBeGreaterThan(5)
   })
 
-  it('lays tapes over each other in some runs: more faults a second than one tape has', () => {
+  it('overlays several fault schedules in some runs, for a higher fault rate', () => {
     const rates = plans.map(({ acts, horizonUs }) => (acts.length / horizonUs) * 1e6)
     const crowded = rates.filter((rate) => rate > 0.75).length
     expect(crowded).toBeGreaterThan(5)
@@ -80,7 +80,7 @@ describe('a plan', () => {
     }
   })
 
-  it('cuts no power where the page cache is all that was promised', () => {
+  it('has no power cuts if nodes acknowledge from the page cache', () => {
     const unsynced = plans.filter(({ properties }) => properties['flush.mode'] === 'pagecache')
     expect(unsynced.length).toBeGreaterThan(10)
     expect(unsynced.flatMap(({ acts }) => acts).filter(({ kind }) => kind === 'power-cut')).toEqual([])

@@ -20,7 +20,7 @@ describe('small limits', () => {
     expect(new Set(small.map(({ limits }) => limits?.stackFrames === undefined)).size).toBe(2)
   })
 
-  it('reach every row of the table, between its least value and its usual one', () => {
+  it('cover every limit, with values between its minimum and its default', () => {
     const drawn = small.flatMap(({ limits }) => Object.entries(tableValues(limits))) as [LimitName, number][]
     expect(new Set(drawn.map(([name]) => name))).toEqual(new Set(Object.keys(LIMIT_TABLE)))
     expect(drawn.filter(([name, is]) => is < LIMIT_TABLE[name].min || is > LIMIT_TABLE[name].value)).toEqual([])
@@ -33,7 +33,7 @@ describe('small limits', () => {
   })
 })
 
-describe('what a part retains', () => {
+describe('the memory that a component retains', () => {
   const views = Array.from({ length: 4 }, () => new Uint8Array(1000).subarray(0, 10))
 
   it('is the whole buffers behind its views', () => {
@@ -41,7 +41,7 @@ describe('what a part retains', () => {
     expect(describeExcess({ views: views.map((view) => view.slice()), limitBytes: 100, spareBuffers: 0 })).toBeNull()
   })
 
-  it('counts a shared buffer once, and the spare ones not at all', () => {
+  it('counts a shared buffer once and ignores spare buffers', () => {
     expect(describeExcess({ views: [...views, ...views], limitBytes: 0, spareBuffers: 4 })).toBeNull()
   })
 })

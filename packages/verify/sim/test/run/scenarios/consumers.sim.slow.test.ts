@@ -15,14 +15,14 @@ describe('random consumer programs', () => {
   })
 
   // Use a fresh process, because state left by other test files in this one can change a digest.
-  it('do the same each time', async () => {
+  it('are deterministic', async () => {
     const cli = join(import.meta.dirname, '../../../src/cli.ts')
     const args = '--scenario consumers --first 2 --seeds 1 --repeat 1 --jobs 1'.split(' ')
     const { stdout } = await promisify(execFile)(process.execPath, [cli, ...args])
     expect(stdout).toContain('1 seeds ran twice, 0 of them with different digests')
   })
 
-  it('read in every way, and meet every blocker and every fault, within the seeds of CI', () => {
+  it('cover every read mode, blocker and fault within the CI seeds', () => {
     const plans = Array.from({ length: 40 }, (_, at) => drawPlan(at + 1, 'consumers').consumers ?? []).flat()
     expect(new Set(plans.flatMap(({ members }) => members.map(({ reads }) => reads))).size).toBe(4)
     expect(new Set(plans.map(({ blocker }) => blocker)).size).toBe(5)

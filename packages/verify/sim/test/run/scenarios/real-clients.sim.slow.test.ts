@@ -35,7 +35,7 @@ function planned(programs: readonly ProgramPlan[]): Plan {
 }
 
 describe('programs that use the real client', () => {
-  it('write and read in a simulated cluster, each time in the same way', async () => {
+  it('write and read in a simulated cluster deterministically', async () => {
     const reader: ProgramPlan = {
       kind: 'member',
       name: 'reader-1',

@@ -8,8 +8,8 @@ import { ddmin, shrink } from '../../../src/run/seeds/shrink.ts'
 const breaks = (atUs: number): Action => ({ kind: 'break', atUs, from: 'node1', to: 'node2' })
 const acts = Array.from({ length: 37 }, (_, at) => breaks(at))
 
-describe('reducing', () => {
-  it('finds the acts that are needed together, and no other', async () => {
+describe('shrinking a plan', () => {
+  it('keeps exactly the actions that are needed together', async () => {
     const needed = [acts[3], acts[19], acts[36]] as Action[]
     const kept = await ddmin(acts, async (some) => needed.every((action) => some.includes(action)))
     expect(kept).toEqual(needed)

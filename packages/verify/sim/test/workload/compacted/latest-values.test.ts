@@ -19,7 +19,7 @@ describe('the last value of a key', () => {
     expect(latest.problem(new Map())).toContain('the last value of k is missing')
   })
 
-  it('may be one of which nobody knows whether it was written, until its transaction is aborted', () => {
+  it('may come from a write with an unknown outcome, unless its transaction was aborted', () => {
     const latest = written('old')
     const records = [{ key: 'k', value: 'perhaps' }]
     latest.sent(records)

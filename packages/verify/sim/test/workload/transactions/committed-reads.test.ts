@@ -34,7 +34,7 @@ function clientOf(log: readonly Uint8Array[], lastStableOffset: number): { clien
 }
 
 describe('readNextValues', () => {
-  it('reads on after answers that have only aborted records or markers', async () => {
+  it('keeps reading after responses with only aborted records or markers', async () => {
     const { client, fetched } = clientOf(LOG, 4)
     expect(await readNextValues(client, VIEW, 0)).toMatchObject({
       values: [{ value: 'committed', offset: 2 }],
@@ -49,7 +49,7 @@ describe('readNextValues', () => {
     expect(fetched).toEqual([0, 1])
   })
 
-  it('stops at an empty answer', async () => {
+  it('stops at an empty response', async () => {
     const { client, fetched } = clientOf([], 4)
     expect(await readNextValues(client, VIEW, 0)).toMatchObject({ values: [], next: 0 })
     expect(fetched).toEqual([0])
