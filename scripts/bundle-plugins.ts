@@ -32,13 +32,13 @@ export function lazyPackages(root: string): Plugin {
       if (!id.startsWith(PREFIX)) return null
       const name = id.slice(PREFIX.length)
       const names = Object.keys(require(name) as object).filter(
-        (one) => /^[A-Za-z_$][\w$]*$/.test(one) && one !== 'default',
+        (key) => /^[A-Za-z_$][\w$]*$/.test(key) && key !== 'default',
       )
       return [
         'import { createRequire } from "node:module"',
         LAZY_PACKAGE,
         `const lazy = lazyPackage(${JSON.stringify(name)})`,
-        ...names.map((one) => `export const ${one} = /* @__PURE__ */ lazy((all) => all["${one}"])`),
+        ...names.map((key) => `export const ${key} = /* @__PURE__ */ lazy((all) => all["${key}"])`),
         'export default /* @__PURE__ */ lazy((all) => all)',
       ].join('\n')
     },

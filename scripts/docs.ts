@@ -97,7 +97,7 @@ for (const [file, text] of [...protoFiles(), ...benchmarkCharts()])
     problems.push(`${file} is out of date; run node scripts/docs.ts --write`)
 
 const index = readFileSync(join(ROOT, 'docs/README.md'), 'utf8')
-for (const page of pages.map((one) => one.replaceAll(sep, '/')))
+for (const page of pages.map((relativePath) => relativePath.replaceAll(sep, '/')))
   if (page.startsWith('docs/') && page !== 'docs/README.md' && !index.includes(`](${page.slice('docs/'.length)})`))
     problems.push(`docs/README.md does not list ${page}`)
 const architecture = readFileSync(join(ROOT, 'ARCHITECTURE.md'), 'utf8')

@@ -318,7 +318,7 @@ export class PackageBuilder {
       },
       ...(internal.length > 0 ? { typesVersions: { '*': types } } : {}),
       sideEffects: [`./dist/${BUNDLED_REQUIRE.file}`],
-      dependencies: Object.fromEntries(packages.map((one) => [one, this.version(one, name)])),
+      dependencies: Object.fromEntries(packages.map((dependency) => [dependency, this.version(dependency, name)])),
     }
   }
 

@@ -84,8 +84,8 @@ export function workspacePackages(root: string): ReadonlyMap<string, Package> {
     readdirSync(join(root, directory), { withFileTypes: true })
       .filter((entry) => entry.isDirectory())
       .map(({ name }) => `${directory}/${name}`)
-  const directories = listDirectories('packages').flatMap((one) =>
-    isPackage(one) ? [one] : listDirectories(one).filter(isPackage),
+  const directories = listDirectories('packages').flatMap((entryPath) =>
+    isPackage(entryPath) ? [entryPath] : listDirectories(entryPath).filter(isPackage),
   )
   return new Map(
     directories.map((directory) => [basename(directory), { directory, manifest: readManifest(join(root, directory)) }]),

@@ -15,9 +15,9 @@ export function commandReference(): string {
     'All commands of `millrace`, with their arguments, options and defaults. `millrace COMMAND --help` prints the same. The exit code is 0 on success, 1 on failure and 2 for invalid arguments.',
     table(
       ['Command', 'Description'],
-      subcommands(program).map((one) => [
-        `[${code(one.name())}](#millrace-${one.name()})`,
-        sentence(one.description()),
+      subcommands(program).map((child) => [
+        `[${code(child.name())}](#millrace-${child.name()})`,
+        sentence(child.description()),
       ]),
     ),
     '## Common options',
@@ -26,13 +26,13 @@ export function commandReference(): string {
       ['Option', 'Description'],
       Array.from(common, ([flags, description]) => [code(flags), description]),
     ),
-    ...subcommands(program).flatMap((one) => section(one, ['millrace', one.name()], common)),
+    ...subcommands(program).flatMap((child) => section(child, ['millrace', child.name()], common)),
   ])
 }
 
 function subcommands(command: Command): readonly Command[] {
   const visible = command.createHelp().visibleCommands(command)
-  return command.commands.filter((one) => visible.includes(one))
+  return command.commands.filter((child) => visible.includes(child))
 }
 
 function listOptions(command: Command): readonly Option[] {
@@ -45,9 +45,10 @@ function describe(command: Command, option: Option): string {
 
 /** The descriptions of the options that many commands share, by their flags. */
 function commonOptions(program: Command): ReadonlyMap<string, string> {
-  const below = (command: Command): readonly Command[] => subcommands(command).flatMap((one) => [one, ...below(one)])
-  const all = below(program).flatMap((one) =>
-    listOptions(one).map((option) => [option.flags, describe(one, option)] as const),
+  const below = (command: Command): readonly Command[] =>
+    subcommands(command).flatMap((child) => [child, ...below(child)])
+  const all = below(program).flatMap((child) =>
+    listOptions(child).map((option) => [option.flags, describe(child, option)] as const),
   )
   const alike = [...Map.groupBy(all, (option) => option.join()).values()]
   return new Map(alike.filter((uses) => uses.length >= MIN_COMMANDS_OF_COMMON_OPTION).flatMap((uses) => uses))
@@ -56,13 +57,13 @@ function commonOptions(program: Command): ReadonlyMap<string, string> {
 function section(command: Command, path: readonly string[], common: ReadonlyMap<string, string>): readonly string[] {
   const name = path.join(' ')
   const head = [`${'#'.repeat(path.length)} ${name}`, sentence(command.description())]
-  const children = subcommands(command).flatMap((one) => section(one, [...path, one.name()], common))
+  const children = subcommands(command).flatMap((child) => section(child, [...path, child.name()], common))
   if (children.length > 0 && listOptions(command).length === 0) return [...head, ...children]
   const shared = listOptions(command).filter((option) => common.get(option.flags) === describe(command, option))
   const rows = [
     ...command.registeredArguments
       .filter(({ description }) => description !== '')
-      .map((one) => [code(one.name()), sentence(command.createHelp().argumentDescription(one))]),
+      .map((argument) => [code(argument.name()), sentence(command.createHelp().argumentDescription(argument))]),
     ...listOptions(command)
       .filter((option) => !shared.includes(option))
       .map((option) => [code(option.flags), `${option.mandatory ? 'Required. ' : ''}${describe(command, option)}`]),

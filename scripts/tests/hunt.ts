@@ -109,7 +109,7 @@ if (values.list) {
   print('')
   for (const { name, outcome, seconds, reason } of results)
     print(`${outcome.padEnd(8)}${String(seconds).padStart(6)} s  ${name}${reason === undefined ? '' : `. ${reason}`}`)
-  const count = (outcome: Result['outcome']): number => results.filter((one) => one.outcome === outcome).length
+  const count = (outcome: Result['outcome']): number => results.filter((result) => result.outcome === outcome).length
   const hasPassed = count('passed') > 0
   if (failed !== undefined) print(`Failed: ${failed.name}. The output above shows how to reproduce it.`)
   else if (hasPassed)

@@ -92,7 +92,7 @@ const REQUIREMENTS: readonly Requirement[] = [
 
 /** Returns a message for each requirement of these suites that this machine does not meet. */
 export function unmetRequirements(suites: readonly string[]): readonly string[] {
-  return REQUIREMENTS.filter((one) => one.suites.some((suite) => suites.includes(suite)) && !one.isMet()).map(
-    ({ name, fix }) => `Tests with ${name} are skipped on this machine. To run them: ${fix}`,
-  )
+  return REQUIREMENTS.filter(
+    (requirement) => requirement.suites.some((suite) => suites.includes(suite)) && !requirement.isMet(),
+  ).map(({ name, fix }) => `Tests with ${name} are skipped on this machine. To run them: ${fix}`)
 }

@@ -94,7 +94,7 @@ export function searchesFor(parts: readonly string[], seed: number): readonly Se
     tests,
     securedTests,
     ...plantedBugs(planted),
-  ].filter((one) => isChosen(...one.parts))
+  ].filter((search) => isChosen(...search.parts))
 }
 
 function simulations(seed: number): readonly Search[] {

@@ -104,15 +104,15 @@ function commanderOutput(): OutputConfiguration {
  * Rewrites `--topic orders` to the positional argument `orders`, because users of Kafka's tools type it out of habit.
  */
 function withPlainTopic(program: Command, argv: readonly string[]): readonly string[] {
-  const command = program.commands.find((one) => one.name() === argv[2])
+  const command = program.commands.find((candidate) => candidate.name() === argv[2])
   if (command === undefined || !['topic', 'produce', 'consume'].includes(command.name())) return argv
-  const options = [command, ...command.commands].flatMap((one) => one.options)
+  const options = [command, ...command.commands].flatMap((subcommand) => subcommand.options)
   // Never rewrite the value of another option, such as the text after --value.
   const isValue = (at: number): boolean =>
     options.some(({ required, short, long }) => required && [short, long].includes(argv[at - 1]))
-  return argv.flatMap((one, at) => {
-    if (at < 3 || isValue(at)) return one
-    return one === '--topic' ? [] : one.replace(/^--topic=/, '')
+  return argv.flatMap((arg, at) => {
+    if (at < 3 || isValue(at)) return arg
+    return arg === '--topic' ? [] : arg.replace(/^--topic=/, '')
   })
 }
 
@@ -120,5 +120,5 @@ function withPlainTopic(program: Command, argv: readonly string[]): readonly str
 function pointToHelp(command: Command, path: string): void {
   const what = command.commands.length > 0 ? 'commands' : 'options'
   command.showHelpAfterError(withProgramName(`(${path} --help lists the ${what})`))
-  for (const one of command.commands) pointToHelp(one, `${path} ${one.name()}`)
+  for (const subcommand of command.commands) pointToHelp(subcommand, `${path} ${subcommand.name()}`)
 }

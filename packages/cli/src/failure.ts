@@ -25,14 +25,14 @@ export function failWith(error: unknown): never {
   return commandProcess().exit(error instanceof UsageError ? 2 : 1)
 }
 
-const OF_CLIENT = /^(?:Kafka|Batch|SendAll|Connection|Timeout|Protocol)Error$/
+const CLIENT_ERROR_NAME = /^(?:Kafka|Batch|SendAll|Connection|Timeout|Protocol)Error$/
 
 /** Prints the message of an error and what to do about it. */
 export function report(error: unknown): void {
   const { name = '', message = String(error), fix } = error as { name?: string; message?: string; fix?: string | null }
   // Escape line breaks in client errors. The client's own messages are single lines, so any line break came from a
   // server.
-  printError(`${withProgramName(OF_CLIENT.test(name) ? displayName(message) : message)}\n`)
+  printError(`${withProgramName(CLIENT_ERROR_NAME.test(name) ? displayName(message) : message)}\n`)
   if (typeof fix === 'string') printError(`${withProgramName(fix)}\n`)
   if (process.env['MILLRACE_STACK'] !== undefined && error instanceof Error) printError(`${error.stack}\n`)
 }

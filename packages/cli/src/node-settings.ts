@@ -41,7 +41,7 @@ export function nodeSettings({ config, override }: SettingsOptions): NodeSetting
   const exposed = exposedSecrets('--override', flags, advice)
   return {
     ...read,
-    warnings: [...read.warnings, ...[file.warning, exposed].filter((one) => one !== null)],
+    warnings: [...read.warnings, ...[file.warning, exposed].filter((warning) => warning !== null)],
     ignoredVariables: ignored,
   }
 }
@@ -80,7 +80,7 @@ function inFile(path: string): { readonly settings: readonly Property[]; readonl
     const file = readFileSync(path)
     const settings = withUsedDirectories(parseProperties(file), file)
     return {
-      settings: settings.map((one) => ({ ...one, origin: `${path}:${one.line}` })),
+      settings: settings.map((setting) => ({ ...setting, origin: `${path}:${setting.line}` })),
       warning: encodingWarning(path, file),
     }
   } catch (error) {
@@ -100,14 +100,14 @@ const DIRECTORY_KEYS = ['log.dirs', 'log.dir', 'metadata.log.dir']
 function withUsedDirectories(settings: readonly Property[], file: Buffer): readonly Property[] {
   if (isUtf8(file)) return settings
   const before = parseProperties(file.toString('utf8'))
-  return settings.map((one, at) => {
+  return settings.map((setting, at) => {
     const used = before[at]?.value.split(',') ?? []
-    const dirs = one.value.split(',').map((dir, index) => {
+    const dirs = setting.value.split(',').map((dir, index) => {
       const other = used[index]?.trim() ?? ''
       return !existsSync(join(dir.trim(), 'meta.properties')) && existsSync(join(other, 'meta.properties'))
         ? other
         : dir
     })
-    return DIRECTORY_KEYS.includes(one.key) ? { ...one, value: dirs.join() } : one
+    return DIRECTORY_KEYS.includes(setting.key) ? { ...setting, value: dirs.join() } : setting
   })
 }

@@ -49,7 +49,7 @@ export async function previewChanges(admin: Admin, resource: ConfigResource, cha
 
 function defaultText({ name, value, source, synonyms = [] }: ConfigEntry): string {
   if (!['topic', 'group', 'dynamic-broker'].includes(source)) return valueText(name, value)
-  const inherited = synonyms.find((one) => one.source !== source)
+  const inherited = synonyms.find((synonym) => synonym.source !== source)
   if (inherited === undefined || inherited.value === null) return 'the default'
   return `the default, ${quantityText(inherited.name, inherited.value) ?? valueText(name, inherited.value)}`
 }

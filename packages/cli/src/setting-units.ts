@@ -11,9 +11,9 @@ export function plainValue(key: string, text: string): string {
 
 /** Parses options such as `--override log.retention.ms=3d`, which use properties file syntax. */
 export function parseOverrides(items: readonly string[] = []): readonly Property[] {
-  return parseProperties(items.join('\n')).map((one) => ({
-    ...one,
-    value: plainValue(one.key, one.value),
+  return parseProperties(items.join('\n')).map((setting) => ({
+    ...setting,
+    value: plainValue(setting.key, setting.value),
     origin: '--override',
   }))
 }

@@ -71,7 +71,7 @@ const OTHER_NAMES: Readonly<Record<string, Readonly<Record<string, string>>>> = 
 export function explainUnknownCommands(command: Command): void {
   command.on('command:*', ([name = '']: readonly string[]) => {
     const others = OTHER_NAMES[command.name()] ?? {}
-    const known = command.commands.map((one) => one.name())
+    const known = command.commands.map((subcommand) => subcommand.name())
     const meant = Object.hasOwn(others, name) ? others[name] : nearestName(name, known)
     const path = command.parent === null ? command.name() : `${command.parent.name()} ${command.name()}`
     const hint = meant === null ? `The commands are ${known.join(', ')}.` : `Did you mean "${path} ${meant}"?`

@@ -128,7 +128,7 @@ function headersIn(headers: PlainRecord['headers']): IHeaders {
 function read(partition: number, message: KafkaMessage): ReadRecord {
   const { key, value, offset, timestamp, headers = {} } = message
   const pairs = Object.entries(headers).flatMap(([name, values]) =>
-    (Array.isArray(values) ? values : [values]).map((one) => [name, textOf(one as Buffer)] as const),
+    (Array.isArray(values) ? values : [values]).map((item) => [name, textOf(item as Buffer)] as const),
   )
   const times = { offset: Number(offset), timestamp: Number(timestamp) }
   return { partition, ...times, key: textOf(key), value: textOf(value), headers: pairs }

@@ -69,7 +69,7 @@ export class GroupTest {
     await eventually('an assignment of all partitions (JoinGroup, SyncGroup or ConsumerGroupHeartbeat)', async () => {
       await this.pollAll()
       const owners = [...this.assigned.values()]
-      if (owners.includes(null)) return this.sharedBySight()
+      if (owners.includes(null)) return this.inferAssignment()
       const all = owners.flatMap((own) => own ?? []).sort((a, b) => a - b)
       if (owners.every((own) => own !== null && own.length > 0) && String(all) === String(partitions())) return true
       return `the members have ${JSON.stringify(Object.fromEntries(this.assigned))}`
@@ -80,7 +80,7 @@ export class GroupTest {
    * Infers the assignment for clients that do not report it: writes a record to each partition and checks that every
    * member reads one.
    */
-  private async sharedBySight(): Promise<true | string> {
+  private async inferAssignment(): Promise<true | string> {
     const before = new Map([...this.seen].map(([member, records]) => [member, records.length]))
     await this.write('probe', 1)
     await this.readAll()

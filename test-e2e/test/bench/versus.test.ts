@@ -124,7 +124,7 @@ test('without Kafka there are no ratios', () => {
 test('the backlog is read in one column', () => {
   const entrants = listVariants(PLAN)
   const loadsOf = (name: string): string[] =>
-    LOADS.filter((load) => entrants.some((one) => nameOf(one) === name && plays(one, load, PLAN))).map(
+    LOADS.filter((load) => entrants.some((entrant) => nameOf(entrant) === name && plays(entrant, load, PLAN))).map(
       (load) => load.name,
     )
   expect(entrants.map(nameOf)).toEqual([

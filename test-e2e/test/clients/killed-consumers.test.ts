@@ -64,8 +64,9 @@ describe('a group of kafkajs consumers', () => {
     return waitFor('a division of all partitions', 60_000, () => {
       const owned = among.flatMap((reader) => [...reader.owned]).sort((a, b) => a - b)
       const isShared =
-        String(owned) === String(written.map((_, at) => at)) && among.every((one) => one.owned.length > 0)
-      if (!isShared) throw new Error(`the members have the partitions ${JSON.stringify(among.map((one) => one.owned))}`)
+        String(owned) === String(written.map((_, at) => at)) && among.every((member) => member.owned.length > 0)
+      if (!isShared)
+        throw new Error(`the members have the partitions ${JSON.stringify(among.map((member) => member.owned))}`)
       return true
     })
   }

@@ -39,5 +39,5 @@ async function differenceFrom({ steps, answers }: Recording): Promise<string | n
 test(`${recordings.length} recorded sequences of requests get the answers of Apache Kafka`, async () => {
   const found: (string | null)[] = []
   for (const recording of recordings) found.push(await differenceFrom(recording))
-  expect(found.filter((one) => one !== null)).toEqual([])
+  expect(found.filter((difference) => difference !== null)).toEqual([])
 })

@@ -74,7 +74,9 @@ describe.skipIf(!hasKafka)('Kafka’s dump tool', () => {
           key: `key ${at % 7}`,
           value: `${rounds} ${at} `.padEnd(150, compression),
         }))
-        await producer.sendAll(['deleted', 'compacted'].flatMap((topic) => records.map((one) => ({ topic, ...one }))))
+        await producer.sendAll(
+          ['deleted', 'compacted'].flatMap((topic) => records.map((record) => ({ topic, ...record }))),
+        )
       }
     }
   }

@@ -15,7 +15,7 @@ it.skipIf(!HAS_SERVERS)(
 
     // The audit notices an object that was renamed.
     const { bucket } = site
-    const key = (await bucket.list()).find((one) => /kept~.*\.seg$/.test(one.key))?.key
+    const key = (await bucket.list()).find((object) => /kept~.*\.seg$/.test(object.key))?.key
     await bucket.client.send(
       new CopyObjectCommand({ Bucket: bucket.name, CopySource: `${bucket.name}/${key}`, Key: 'topics/stray' }),
     )

@@ -23,7 +23,7 @@ beforeAll(async () => {
   if (!HAS_SERVERS) return
   directory = stack.adopt(mkdtempSync(join(tmpdir(), 'verify-')), (path) => rmSync(path, { recursive: true }))
   cluster = stack.use(await createTestCluster({ properties: FEW_PARTITIONS, timeoutMs: 30_000 }))
-  worker = stack.adopt(await KillableWorker.create(directory), (one) => one.process.kill('SIGKILL'))
+  worker = stack.adopt(await KillableWorker.create(directory), (resource) => resource.process.kill('SIGKILL'))
   await worker.configure({ bootstrap: cluster.bootstrap, isExact: false, sessionMs: 60_000 })
 })
 afterAll(() => stack.disposeAsync())
@@ -33,8 +33,8 @@ function useDatabase(name: DatabaseName): void {
     fixture = await Fixture.start(name, worker, cluster.bootstrap)
   })
   afterAll(async () => {
-    for (const one of (await worker.ask('GET', '/connectors')) as string[])
-      await worker.ask('DELETE', `/connectors/${one}`)
+    for (const connector of (await worker.ask('GET', '/connectors')) as string[])
+      await worker.ask('DELETE', `/connectors/${connector}`)
     await fixture[Symbol.asyncDispose]()
   })
 }

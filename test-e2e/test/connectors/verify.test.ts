@@ -23,7 +23,7 @@ beforeAll(async () => {
   if (!HAS_SERVERS) return
   const directory = stack.adopt(mkdtempSync(join(tmpdir(), 'verify-')), (path) => rmSync(path, { recursive: true }))
   cluster = stack.use(await createTestCluster({ properties: FEW_PARTITIONS, registry: true, timeoutMs: 30_000 }))
-  worker = stack.adopt(await KillableWorker.create(directory), (one) => one.process.kill('SIGKILL'))
+  worker = stack.adopt(await KillableWorker.create(directory), (resource) => resource.process.kill('SIGKILL'))
   await worker.configure({ bootstrap: cluster.bootstrap, isExact: true, sessionMs: 60_000 })
 })
 afterAll(() => stack.disposeAsync())
@@ -87,8 +87,8 @@ describe.skipIf(!HAS_SERVERS).each(DATABASES)('millrace connector verify with %s
   const retype = (column: string, type: string): string =>
     isPostgres ? `ALTER ${column} TYPE ${type}` : `MODIFY ${column} ${type}`
   const deleteConnectors = async (): Promise<void> => {
-    for (const one of (await worker.ask('GET', '/connectors')) as string[])
-      await worker.ask('DELETE', `/connectors/${one}`)
+    for (const connector of (await worker.ask('GET', '/connectors')) as string[])
+      await worker.ask('DELETE', `/connectors/${connector}`)
   }
   beforeAll(async () => {
     fixture = await Fixture.start(name, worker, cluster.bootstrap)

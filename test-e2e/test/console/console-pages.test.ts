@@ -111,7 +111,7 @@ describe.skipIf(CHROMIUM === undefined)('a page of the console', () => {
 async function textOf(page: Page): Promise<string> {
   const fields = await page
     .locator('main :is(input, textarea)')
-    .evaluateAll((all) => all.map((one) => 'value' in one && one.value))
+    .evaluateAll((all) => all.map((field) => 'value' in field && field.value))
   return `${await page.locator('main').innerText()} ${fields.join(' ')}`
 }
 

@@ -193,7 +193,7 @@ it.skipIf(!HAS_WINE)(
   { timeout: INSTALL_TIMEOUT_MS },
   async () => {
     await pack()
-    const name = readdirSync(tarballs).find((one) => /^millrace-\d/.test(one)) as string
+    const name = readdirSync(tarballs).find((file) => /^millrace-\d/.test(file)) as string
     const tarball = join(tarballs, name)
     const { output } = await runOnWindows({ tarball, steps: ['data', 'test-cluster'], port: await freePort() })
     expect(output).toMatch(/on win32\s+ok {2}data .*\s+ok {2}test-cluster /)

@@ -16,7 +16,7 @@ const root = join(import.meta.dirname, '../../..')
 const SECTIONS = readFileSync(join(root, 'docs/connect/writing.md'), 'utf8').split(/^## /m)
 
 function blocks(heading: string, language: string): readonly string[] {
-  const section = SECTIONS.find((one) => one.startsWith(`${heading}\n`))
+  const section = SECTIONS.find((candidate) => candidate.startsWith(`${heading}\n`))
   if (section === undefined) throw new Error(`docs/connect/writing.md has no section "${heading}"`)
   const found = section.matchAll(new RegExp(`^\`\`\`${language}.*?\\n(.*?)\\n\`\`\`$`, 'gms'))
   return Array.from(found, ([, text = '']) => text)

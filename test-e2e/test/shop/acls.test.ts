@@ -12,7 +12,7 @@ const NAMES = [
 ]
 
 function removal(name: string): Removal {
-  const found = REMOVALS.find((one) => one.name === name)
+  const found = REMOVALS.find((candidate) => candidate.name === name)
   if (found === undefined) throw new Error(`the shop has no ACL "${name}"`)
   return found
 }

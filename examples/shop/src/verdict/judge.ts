@@ -98,7 +98,9 @@ function checkPaymentReminders(placed: readonly LedgerOrder[], { payments, payme
   const unfounded = paymentReminders.filter(({ orderId }) => !ids.has(orderId))
   const early = paymentReminders.filter(({ invoicedAt, deliveredAt }) => deliveredAt < invoicedAt + PAYMENT_TERM_MS)
   const cancelled = paymentReminders.filter(({ orderId, invoicedAt }) =>
-    paid.get(orderId)?.some((one) => one.invoicedAt === invoicedAt && one.paidAt < invoicedAt + PAYMENT_TERM_MS),
+    paid
+      .get(orderId)
+      ?.some((payment) => payment.invoicedAt === invoicedAt && payment.paidAt < invoicedAt + PAYMENT_TERM_MS),
   )
   return [
     ...report('unpaid orders without a payment reminder', missing),

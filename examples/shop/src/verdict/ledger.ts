@@ -53,7 +53,7 @@ export class Ledger {
   }
 
   orders(): LedgerOrder[] {
-    const acknowledgements = new Map(this.acknowledgements().map((one) => [one.orderId, one]))
+    const acknowledgements = new Map(this.acknowledgements().map((ack) => [ack.orderId, ack]))
     const orders = this.#read<Omit<LedgerOrder, 'acknowledgement'>>('orders')
     return orders.map((order) => ({ ...order, acknowledgement: acknowledgements.get(order.id) ?? null }))
   }

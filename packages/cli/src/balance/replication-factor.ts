@@ -20,13 +20,13 @@ export function newReplicas(
   if (factor < 1) throw new UsageError('--replication-factor: a topic needs at least one replica.', 'Use 1 or more.')
   const layout = new Layout(view.brokers, view.partitions)
   return layout.partitions
-    .filter((one) => one.topic === topic && one.replicas.length !== factor)
-    .map((one) => {
-      const { partition } = one.planned
+    .filter((slot) => slot.topic === topic && slot.replicas.length !== factor)
+    .map((slot) => {
+      const { partition } = slot.planned
       const inSync = described.partitions.find((each) => each.partition === partition)?.isr ?? []
-      while (one.replicas.length > factor) removeOne(layout, one, inSync)
-      while (one.replicas.length < factor) addOne(layout, one, factor)
-      return { partition, replicas: one.replicas }
+      while (slot.replicas.length > factor) removeOne(layout, slot, inSync)
+      while (slot.replicas.length < factor) addOne(layout, slot, factor)
+      return { partition, replicas: slot.replicas }
     })
 }
 

@@ -60,11 +60,11 @@ async function addTopics(bundle: BundleContents, admin: Admin): Promise<void> {
 /** Adds the findings of `doctor`. For checks outside `QUOTABLE_CHECKS`, only the severity is included. */
 export function addFindings(bundle: BundleContents, findings: readonly CheckResult[]): void {
   const isQuotable = ({ check }: CheckResult): boolean => QUOTABLE_CHECKS.has(check)
-  const shared = findings.map((one) => {
-    const { check, severity, message, fix } = one
-    return isQuotable(one) ? { check, severity, message, fix } : { check, severity }
+  const shared = findings.map((finding) => {
+    const { check, severity, message, fix } = finding
+    return isQuotable(finding) ? { check, severity, message, fix } : { check, severity }
   })
   bundle.addJson('findings.json', shared)
-  const shortened = findings.filter((one) => !isQuotable(one)).map(({ check }) => check)
+  const shortened = findings.filter((finding) => !isQuotable(finding)).map(({ check }) => check)
   bundle.addUnlisted('the messages of these checks of millrace doctor', shortened)
 }

@@ -8,8 +8,8 @@ const RISKS: readonly RiskType[] = ['data-loss', 'routing', 'lockout']
 
 function collectChoices(choices: readonly string[]) {
   return (text: string, before: readonly string[] = []): readonly string[] => {
-    const given = text.split(',').map((one) => one.trim())
-    if (given.every((one) => choices.includes(one))) return [...before, ...given]
+    const given = text.split(',').map((item) => item.trim())
+    if (given.every((item) => choices.includes(item))) return [...before, ...given]
     throw new InvalidArgumentError(`Use ${choices.join(', ')}, separated by commas.`)
   }
 }

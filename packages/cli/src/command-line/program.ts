@@ -25,7 +25,7 @@ export class Program extends Command {
    * because they may contain passwords.
    */
   private warnOfRepetition(key: string): void {
-    const option = this.options.find((one) => !one.hidden && one.attributeName() === key)
+    const option = this.options.find((candidate) => !candidate.hidden && candidate.attributeName() === key)
     if (option === undefined || this.repeated.has(key)) return
     this.repeated.add(key)
     printError(`${option.long} was given more than once; the last value is used.\n`)

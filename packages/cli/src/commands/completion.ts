@@ -70,7 +70,7 @@ function findPosition(program: Command, words: readonly string[]): Position {
   const position: Position = { command: program, argumentCount: 0, option: undefined, values: new Map() }
   for (const word of words) {
     const { command, option } = position
-    const subcommand = command.commands.find((one) => one.name() === word)
+    const subcommand = command.commands.find((candidate) => candidate.name() === word)
     position.option = undefined
     if (option !== undefined) position.values.set(option.name(), word.replace(/^(['"])(.*)\1$/, '$2'))
     else if (word.startsWith('-'))
@@ -87,7 +87,7 @@ async function findCandidates(position: Position, current: string): Promise<read
   if (option === undefined && current.startsWith('-'))
     return help.visibleOptions(command).flatMap(({ long }) => long ?? [])
   if (command.commands.length > 0)
-    return argumentCount > 0 ? [] : help.visibleCommands(command).map((one) => one.name())
+    return argumentCount > 0 ? [] : help.visibleCommands(command).map((subcommand) => subcommand.name())
   const expected = option ?? command.registeredArguments.find(({ variadic }, at) => at === argumentCount || variadic)
   if (expected === undefined) return []
   const kind = nameKind(command, expected)

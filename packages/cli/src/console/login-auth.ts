@@ -43,11 +43,11 @@ export function loginAuth(
  */
 function hasClusterUsers({ url, auth }: RegistryConnection, consoleUser: string): boolean {
   if (auth !== undefined) return 'username' in auth && auth.username === consoleUser
-  return [url].flat().every((one) => credentialsInUrl(new URL(one))?.startsWith(`${consoleUser}:`) ?? true)
+  return [url].flat().every((address) => credentialsInUrl(new URL(address))?.startsWith(`${consoleUser}:`) ?? true)
 }
 
 function withoutCredentials({ url, tls }: RegistryConnection): RegistryConnection {
-  const urls = [url].flat().map((one) => Object.assign(new URL(one), { username: '', password: '' }).href)
+  const urls = [url].flat().map((address) => Object.assign(new URL(address), { username: '', password: '' }).href)
   return { url: urls, ...(tls !== undefined && { tls }) }
 }
 

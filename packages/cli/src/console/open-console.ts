@@ -72,7 +72,7 @@ class ClusterEndpoints implements NodeEndpoints {
   }
 
   async get(node: number, path: string): Promise<string> {
-    const endpoint = (await this.endpoints()).find((one) => one.node === node)
+    const endpoint = (await this.endpoints()).find((candidate) => candidate.node === node)
     // Expire the cache early, because the node may still have been starting at the last lookup.
     if (endpoint === undefined || endpoint.failure !== undefined)
       this.foundUntilMs = Math.min(this.foundUntilMs, performance.now() + MISSING_MS)

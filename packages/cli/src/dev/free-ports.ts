@@ -132,7 +132,7 @@ function portRange(first: number, count: number): readonly number[] {
 async function otherPort(port: number, nodes: number, host: string): Promise<number> {
   for (let first = port; ;) {
     first = first + OTHER_PORTS_DISTANCE + nodes <= 65_536 ? first + OTHER_PORTS_DISTANCE : LOWEST_OTHER_PORT
-    const problems = await Promise.all(portRange(first, nodes).map((one) => problemAt(host, one)))
+    const problems = await Promise.all(portRange(first, nodes).map((candidate) => problemAt(host, candidate)))
     if (problems.every((code) => code === null)) return first
   }
 }

@@ -41,9 +41,11 @@ export async function devNodes(options: DevOptions, workerPort: number | null): 
   const ports = await allocatePorts(options, workerPort, { advertised: further.map(({ port }) => port), spare })
   const listeners = ports.map((node, at): readonly Listener[] => {
     const advertisedAddress = { host: first?.host ?? ownHost(host), port: first?.port ? first.port + at : node.client }
-    const others = further.map((one) => ({ ...one, port: one.port + at }))
+    const others = further.map((extra) => ({ ...extra, port: extra.port + at }))
     const direct = first === undefined ? ownNetworks().map(({ address }) => address) : [ownHost(host)]
-    const spares = direct.flatMap((one) => (node.spare === undefined ? [] : [{ host: one, port: node.spare }]))
+    const spares = direct.flatMap((directHost) =>
+      node.spare === undefined ? [] : [{ host: directHost, port: node.spare }],
+    )
     return [
       { bind: { host, port: node.client }, advertised: advertisedAddress },
       ...others.map((advertised) => ({ bind: { host, port: advertised.port }, advertised })),
@@ -67,7 +69,7 @@ function listenerSettings(
 ): Record<string, string> {
   const names = listeners.map((_, at) => (at === 0 ? 'PLAINTEXT' : `PLAINTEXT_${at + 1}`))
   const text = (of: keyof Listener): string =>
-    listeners.map((one, at) => `${names[at]}://${formatAddress(one[of])}`).join()
+    listeners.map((listener, at) => `${names[at]}://${formatAddress(listener[of])}`).join()
   return {
     listeners: `${text('bind')},CONTROLLER://${LOOPBACK}:${peer}`,
     'advertised.listeners': text('advertised'),
@@ -87,7 +89,7 @@ async function advertisedBy(options: DevOptions): Promise<readonly Advertised[]>
       `--advertise: ${portless.host} needs a port of its own, because each port advertises a single address.`,
       `Use the form --advertise ${formatAddress({ ...portless, port: 19_092 })}.`,
     )
-  const foreign = all.find((one) => !isLoopback(one.host))
+  const foreign = all.find((address) => !isLoopback(address.host))
   if (foreign !== undefined && isLoopback(host))
     printError(
       `The advertised address is ${foreign.host}, but ${host} is reachable only from this machine. Use --host 0.0.0.0 to accept remote connections.\n`,

@@ -53,7 +53,7 @@ export function withNeighbours(
   const listeners = new Map<string, Accept>()
   const listenerFor = (remote: string): Accept | undefined => {
     const from = canonicalAddress(remote.slice(0, remote.lastIndexOf(':')))
-    const network = gateways.includes(from) ? undefined : networks.find((one) => isNeighbour(from, one))
+    const network = gateways.includes(from) ? undefined : networks.find((candidate) => isNeighbour(from, candidate))
     return network && listeners.get(network.address)
   }
   return {

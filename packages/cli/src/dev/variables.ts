@@ -27,16 +27,21 @@ export function devVariables(
   const { settings, ignored } = environmentSettings(variables)
   const own = parseProperties(properties(1, nodes, '/data'))
   const read = (given: readonly Property[]) => readSettings([...own, ...given], 'localhost')
-  const { problems, withoutEffect } = read(settings.filter((one) => unsupportedReason(one, nodes.length) === null))
-  const reasonAgainst = (one: Property): string | null =>
-    unsupportedReason(one, nodes.length) ??
-    problems.find(({ origin }) => origin === one.origin)?.message ??
-    (withoutEffect.includes(one.key) ? 'it has no effect in Millrace' : null)
-  const honoured = settings.filter((one) => reasonAgainst(one) === null)
+  const { problems, withoutEffect } = read(
+    settings.filter((setting) => unsupportedReason(setting, nodes.length) === null),
+  )
+  const reasonAgainst = (setting: Property): string | null =>
+    unsupportedReason(setting, nodes.length) ??
+    problems.find(({ origin }) => origin === setting.origin)?.message ??
+    (withoutEffect.includes(setting.key) ? 'it has no effect in Millrace' : null)
+  const honoured = settings.filter((setting) => reasonAgainst(setting) === null)
   const result = read(honoured)
   if (result.config === null) throw invalidSettings(result, 'the environment')
-  const refused = settings.filter((one) => !honoured.includes(one))
-  return { honoured, ignored: [...refused.map((one) => `${one.origin}: ${reasonAgainst(one)}`), ...ignored] }
+  const refused = settings.filter((setting) => !honoured.includes(setting))
+  return {
+    honoured,
+    ignored: [...refused.map((setting) => `${setting.origin}: ${reasonAgainst(setting)}`), ...ignored],
+  }
 }
 
 function unsupportedReason({ key, value }: Property, nodes: number): string | null {

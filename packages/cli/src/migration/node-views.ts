@@ -22,6 +22,8 @@ export async function nodeViews(
       ? { node, problem: `its copies cannot be read: ${error.message}`, copies: [] }
       : null
   return Promise.all(
-    endpoints.map((one) => getJson<NodeCopies>(one, '/migration').catch((error: unknown) => denial(one.node, error))),
+    endpoints.map((endpoint) =>
+      getJson<NodeCopies>(endpoint, '/migration').catch((error: unknown) => denial(endpoint.node, error)),
+    ),
   )
 }

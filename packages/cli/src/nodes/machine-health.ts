@@ -41,20 +41,26 @@ export class MachineHealth {
   }
 
   private async readiness(): Promise<HttpResponse> {
-    const nodes = await Promise.all(this.nodes.map(async (one) => ({ node: one.node.id, ...(await one.readiness()) })))
+    const nodes = await Promise.all(
+      this.nodes.map(async (child) => ({ node: child.node.id, ...(await child.readiness()) })),
+    )
     const collect = (kind: 'reasons' | 'warnings'): readonly object[] =>
-      nodes.flatMap((one) =>
-        one[kind].map(({ reason, message }) => ({ reason, node: one.node, message: `Node ${one.node}: ${message}` })),
+      nodes.flatMap((status) =>
+        status[kind].map(({ reason, message }) => ({
+          reason,
+          node: status.node,
+          message: `Node ${status.node}: ${message}`,
+        })),
       )
-    const ready = nodes.every((one) => one.ready)
+    const ready = nodes.every((status) => status.ready)
     return json(ready ? 200 : 503, { ready, reasons: collect('reasons'), warnings: collect('warnings') })
   }
 
   private async metrics(): Promise<HttpResponse> {
     const texts = await Promise.all(
-      this.nodes.map(async (one) => {
-        const response = await one.request('/metrics', null)
-        return response?.status === 200 ? [{ node: one.node.id, text: response.body.join('') }] : []
+      this.nodes.map(async (child) => {
+        const response = await child.request('/metrics', null)
+        return response?.status === 200 ? [{ node: child.node.id, text: response.body.join('') }] : []
       }),
     )
     return { status: 200, type: 'text/plain; version=0.0.4; charset=utf-8', body: [mergeMetrics(texts.flat())] }

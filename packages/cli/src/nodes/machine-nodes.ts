@@ -72,7 +72,12 @@ function extraNodeOverrides(config: NodeConfig, at: number): readonly string[] {
   const peerName = properties.get('peer.listener.name')
   const all = [...listeners, ...(peerName === undefined ? [] : [{ name: peerName, ...peer }])]
   const text = (of: 'bind' | 'advertised'): string =>
-    all.map((one) => `${one.name}://${formatAddress({ ...one[of], port: shiftPort(one[of].port, at) })}`).join(',')
+    all
+      .map(
+        (listener) =>
+          `${listener.name}://${formatAddress({ ...listener[of], port: shiftPort(listener[of].port, at) })}`,
+      )
+      .join(',')
   return [
     `node.id=${id}`,
     'process.roles=broker',

@@ -20,7 +20,7 @@ export async function undrainedNodes({ admin }: Client, drained: BrokerDirectory
   const { brokers } = await admin.describeCluster({ includeFenced: true })
   const host = brokers.find(({ id }) => id === drained.broker)?.host
   const others = brokers.filter(
-    (one) => one.id !== drained.broker && (one.id - drained.broker) % ID_DISTANCE === 0 && one.host === host,
+    (other) => other.id !== drained.broker && (other.id - drained.broker) % ID_DISTANCE === 0 && other.host === host,
   )
   if (others.length === 0) return []
   const directories = await admin.logDirs.describe(others.filter(({ fenced }) => !fenced).map(({ id }) => id))

@@ -83,7 +83,7 @@ function settingsFor(url: readonly string[], settings: Settings): Settings {
   const own = entries.filter(
     ([key, value]) => /^(schema\.registry\.)?(basic|bearer)\.auth\./.test(key) && value.trim() !== '',
   )
-  const hasCredentials = own.length > 0 || url.every((one) => credentialsInUrl(new URL(one)) !== null)
+  const hasCredentials = own.length > 0 || url.every((address) => credentialsInUrl(new URL(address)) !== null)
   const inherits = own.some(([key, value]) => key.endsWith('.source') && /inherit/i.test(value))
   const usesSasl =
     /^\s*SASL_/i.test(settings['security.protocol'] ?? '') && (inherits || (!hasCredentials && url.every(isHttps)))
@@ -97,10 +97,10 @@ function settingsFor(url: readonly string[], settings: Settings): Settings {
 function parseUrls(text: string): readonly string[] {
   const url = text
     .split(',')
-    .map((one) => one.trim())
-    .filter((one) => one !== '')
+    .map((address) => address.trim())
+    .filter((address) => address !== '')
     .map(toUrl)
-  if (url.length === 0 || !url.every((one) => URL.canParse(one) && /^https?:/.test(one)))
+  if (url.length === 0 || !url.every((address) => URL.canParse(address) && /^https?:/.test(address)))
     throw new UsageError(
       `--registry: "${text}" is not a valid URL.`,
       'Use the URL of a schema registry, such as http://127.0.0.1:8081.',

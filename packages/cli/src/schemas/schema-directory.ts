@@ -36,7 +36,9 @@ export function readSchemaDirectory(dir: string): readonly DirectorySchema[] {
       throw new UsageError(`${[...open].join(', ')} have a circular reference.`, 'Put their schemas into one file.')
     open.add(file.path)
     const references = names.used.flatMap((name): readonly SchemaReference[] => {
-      const used = files.find((one) => one.type === file.type && one.path !== file.path && one.names.own.includes(name))
+      const used = files.find(
+        (other) => other.type === file.type && other.path !== file.path && other.names.own.includes(name),
+      )
       if (used === undefined) return []
       add(used)
       return [{ name, subject: used.subject }]

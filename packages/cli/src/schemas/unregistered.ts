@@ -77,7 +77,10 @@ export async function compareUnregistered(
     ]
     const found = (about: 'problems' | 'warnings'): readonly Incompatibility[] =>
       directions.flatMap(({ reader, writer }) =>
-        reader[about](writer).map((one) => ({ ...one, description: byAge(one.description, reader === next) })),
+        reader[about](writer).map((finding) => ({
+          ...finding,
+          description: byAge(finding.description, reader === next),
+        })),
       )
     const problems = found('problems')
     return { problems, warnings: problems.length === 0 ? found('warnings') : [] }

@@ -29,7 +29,7 @@ const IMAGE_DATA = '/var/lib/millrace/data'
 export function localLayouts(nodes: number, dir: string, firstPort = FIRST_PORT): readonly NodeLayout[] {
   return ids(nodes).map((id) => {
     const port = firstPort + id - 1
-    const [client, peer, http] = [port, peerPort(port), httpPort(port)].map((one) => `127.0.0.1:${one}`)
+    const [client, peer, http] = [port, peerPort(port), httpPort(port)].map((localPort) => `127.0.0.1:${localPort}`)
     return {
       id,
       clients: [{ listener: 'CLIENTS', bind: client as string, advertised: client as string }],

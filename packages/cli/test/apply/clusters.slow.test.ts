@@ -57,8 +57,8 @@ it('copies the shop with 50 more topics and a history of schemas to an empty clu
   const file = await loadClusterFile(write(yaml), { env: new Proxy({}, { get: () => 'password' }) })
   expect(file.topics.declared.size).toBe(50 + (await loadClusterFile(SHOP)).topics.declared.size)
   await applyCluster(file, target(empty))
-  for (const one of [source, empty])
-    expect(await planCluster(file, target(one))).toMatchObject({ changes: [], extra: [] })
+  for (const testCluster of [source, empty])
+    expect(await planCluster(file, target(testCluster))).toMatchObject({ changes: [], extra: [] })
   expect((await exportCluster({ ...target(empty), prefixes: ['*'] })).yaml).toBe(yaml)
 })
 

@@ -63,8 +63,8 @@ async function readFacts(
     for (const [key, value] of Object.entries(fields)) facts.set(`${resource}|${key}`, String(value))
   }
   const addConfigs = async (type: 'topic' | 'group', name: string): Promise<void> => {
-    for (const one of (await admin.configs.describe([{ type, name }], { documentation: false })).flat())
-      if (one.source === type) add(`${type}s|${name}`, { [one.name]: one.value })
+    for (const entry of (await admin.configs.describe([{ type, name }], { documentation: false })).flat())
+      if (entry.source === type) add(`${type}s|${name}`, { [entry.name]: entry.value })
   }
   for (const { name, topicId, partitions } of await admin.listTopics()) {
     if (name.startsWith('_')) continue
@@ -182,7 +182,7 @@ function injectInterruptions(draw: Draw): void {
         if (draw.chance(70))
           await original?.apply(
             this,
-            args.map((one) => (Array.isArray(one) ? one.slice(0, draw.between(1, one.length)) : one)),
+            args.map((arg) => (Array.isArray(arg) ? arg.slice(0, draw.between(1, arg.length)) : arg)),
           )
         throw new Error('interrupted')
       })

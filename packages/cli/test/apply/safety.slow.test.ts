@@ -89,7 +89,7 @@ it('plans no loss of replicas while a broker has not seen the end of a reassignm
   await apply(file)
   const stale = (await cluster.client.admin.listTopics()).map((topic) => ({
     ...topic,
-    partitions: topic.partitions.map((one) => ({ ...one, replicas: [...one.replicas, 99] })),
+    partitions: topic.partitions.map((partition) => ({ ...partition, replicas: [...partition.replicas, 99] })),
   }))
   vi.spyOn(Admin.prototype, 'listTopics').mockResolvedValueOnce(stale).mockResolvedValueOnce(stale)
   expect((await plan(file)).changes).toEqual([])
@@ -344,7 +344,7 @@ it('exports unusual names and values to a file that plans no changes', async () 
 
 it.each(['a, b', 'shop.*.events'])('warns that an ACL for "%s" matches no topic', async (topic) => {
   const { warnings } = await plan({
-    acls: [topic, '*', 'a.*'].map((one) => ({ user: 'x', topic: one, deny: ['read'] })),
+    acls: [topic, '*', 'a.*'].map((pattern) => ({ user: 'x', topic: pattern, deny: ['read'] })),
   })
   expect(warnings).toEqual([expect.stringContaining('matches no topic')])
 })

@@ -58,7 +58,10 @@ it('compares all of a URL except its hidden password', async () => {
   const counts: number[] = []
   for (const query of ['password=p', 'password=q', 'password=p&ssl=true', 'password=p&a=1&ssl=true']) {
     const file = await loadClusterFile(path, { env: { URL: `jdbc:postgresql://db/shop?${query}` } })
-    const plan = await applyCluster(file, { connection: cluster.connection, connect: (one) => worker.request(one) })
+    const plan = await applyCluster(file, {
+      connection: cluster.connection,
+      connect: (request) => worker.request(request),
+    })
     counts.push(plan.changes.length)
   }
   expect(counts).toEqual([1, 0, 1, 1])

@@ -47,7 +47,7 @@ it('clients that keep running during a restore continue at the restored offsets'
       )
     expect(failures).toEqual([])
   }
-  const consumers = applications.flatMap((one) => one.consumers)
+  const consumers = applications.flatMap((app) => app.consumers)
 
   await order('handled')
   await committed(1)

@@ -464,7 +464,8 @@ describe('millrace restore --topic', { timeout: 120_000 }, () => {
     await allow('copy', 'create')
     expect(await restore()).toMatchObject({ partitions: [{ endOffset: 0 }] })
     await allow('__changes', 'read')
-    const audited = async () => (await valuesOf(cluster, '__changes')).filter((one) => one?.includes('RestoreCluster'))
+    const audited = async () =>
+      (await valuesOf(cluster, '__changes')).filter((value) => value?.includes('RestoreCluster'))
     await until(async () => (await audited()).length > 0)
     expect(await audited()).toEqual([expect.stringMatching(/"copy".*"restored.topic","from":null,"to":"plain"/)])
     await admin.acls.create([{ ...onCluster, operation: 'alter', permission: 'deny' }])

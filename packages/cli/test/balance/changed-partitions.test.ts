@@ -24,7 +24,7 @@ it('a plan does not undo what others have changed since it was made', async () =
   await client.admin.deleteTopics(['old'])
   await mover.run([move('jobs', 0), move('jobs', 1), move('old', 0)])
   const replicas = async (): Promise<unknown> =>
-    (await client.admin.describeTopic('jobs')).partitions.map((one) => one.replicas)
+    (await client.admin.describeTopic('jobs')).partitions.map((partition) => partition.replicas)
   await expect.poll(replicas).toEqual([[1, 3], [2]])
   expect(warnings).toEqual(['2 partitions were not moved as planned, because another client changed them meanwhile.'])
 })

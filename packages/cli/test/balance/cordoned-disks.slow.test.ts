@@ -39,7 +39,7 @@ it.each([
   await expect.poll(async () => (await admin.describeCluster()).brokers).toHaveLength(2)
   expect([await cordon(cluster.client, 3), await uncordon(cluster.client, 3)]).toEqual([true, true])
   await cluster.start(3)
-  expect((await admin.brokerConfigs(3)).find((one) => one.name === name)).toMatchObject(expected)
+  expect((await admin.brokerConfigs(3)).find((entry) => entry.name === name)).toMatchObject(expected)
 })
 
 it('a drain avoids a broker with one failed and one cordoned disk', async () => {

@@ -18,7 +18,7 @@ describe('the settings of a node', () => {
     vi.stubEnv('MILLRACE_LOG_RETENTION_MS', '2000')
     const { settings } = nodeSettings({ config: file, override: ['log.retention.ms=3000'] })
     const found = ['log.retention.ms', 'num.partitions', 'node.id'].map((key) => settings.get(key))
-    expect(found.map((one) => [one?.value, one?.origin])).toEqual([
+    expect(found.map((setting) => [setting?.value, setting?.origin])).toEqual([
       ['3000', '--override'],
       ['3', 'KAFKA_NUM_PARTITIONS'],
       ['4', `${file}:5`],

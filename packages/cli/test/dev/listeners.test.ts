@@ -15,7 +15,9 @@ async function planned(given: Partial<DevOptions>) {
   const found = await withCommandProcess({ stderr } as unknown as CommandProcess, () => devNodes(options, null))
   const { config, problems } = readNodeConfig(properties(options.nodes, found.nodes, '/data'), 'machine')
   expect(problems).toEqual([])
-  const listeners = config?.listeners.map((one) => `${formatAddress(one.bind)} tells ${formatAddress(one.advertised)}`)
+  const listeners = config?.listeners.map(
+    (listener) => `${formatAddress(listener.bind)} tells ${formatAddress(listener.advertised)}`,
+  )
   return { ...found, config, listeners, said: String(stderr.read() ?? '') }
 }
 

@@ -205,7 +205,7 @@ describe('millrace server', () => {
   it('continues after its terminal was closed if it was started with nohup', async () => {
     const directory = mkdtempSync(join(tmpdir(), 'millrace-cli-'))
     const port = await freePort()
-    const args = ['server', ...settingsOf(port, directory).flatMap((one) => ['--override', one])]
+    const args = ['server', ...settingsOf(port, directory).flatMap((setting) => ['--override', setting])]
     const child = spawn('nohup', [process.execPath, CLI, ...args], { stdio: ['ignore', 'pipe', 'ignore'] })
     const end = once(child, 'exit')
     child.stdout.resume()

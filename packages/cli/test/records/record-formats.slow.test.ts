@@ -156,7 +156,7 @@ describe('a record that cannot be decoded', () => {
     const number = Buffer.from([0, 0, 0, 0, 0, 0, 0, 7])
     await cluster.client
       .producer()
-      .sendAll([unknown, damaged, number, 'text', value].map((one) => ({ topic, value: one })))
+      .sendAll([unknown, damaged, number, 'text', value].map((payload) => ({ topic, value: payload })))
     const lines = (await consume(topic, '--value-format', 'avro', ...registry)).trimEnd().split('\n')
     const parsed = lines.map((line) => JSON.parse(line) as object)
     expect(parsed).toMatchObject([

@@ -28,7 +28,7 @@ const as = (user: string, line: string) => run([...line.split(' '), ...connectTo
 const schedule = (user: string, id: string) =>
   as(user, `produce emails --value ${id} --deliver-after 1h --schedule-id ${id}`)
 const waiting = async () =>
-  jsonLines(await as('reader', 'scheduled list emails --json')).map((one) => one['scheduleId'])
+  jsonLines(await as('reader', 'scheduled list emails --json')).map((entry) => entry['scheduleId'])
 const DENIED = { code: 1, stderr: expect.stringContaining('is not authorized') }
 
 test('write on the target allows scheduling and cancelling, and an ACL on the schedule topic allows nothing', async () => {

@@ -80,7 +80,7 @@ describe('schema register, list and show', () => {
       'readme.md': 'Not a schema.',
     })
     const registered = jsonLines(await schema('register', at, '--json'))
-    expect(registered.map((one) => one['subject'])).toEqual([
+    expect(registered.map((entry) => entry['subject'])).toEqual([
       'place',
       'events-value',
       'money',
@@ -96,7 +96,7 @@ describe('schema register, list and show', () => {
     // The invoice schema keeps referencing this directory's `money` schema, even though a newer version is registered.
     const newer = files({ 'money.avsc': { ...money, fields: [...money.fields, { ...NOTE, default: '' }] } })
     await schema('register', newer)
-    expect(jsonLines(await schema('register', at, '--json')).map((one) => one['registered'])).not.toContain(true)
+    expect(jsonLines(await schema('register', at, '--json')).map((entry) => entry['registered'])).not.toContain(true)
   })
 
   it('continues with the other files after one is rejected, and exits with 1', async () => {

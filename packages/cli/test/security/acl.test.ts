@@ -39,7 +39,7 @@ describe('millrace acl', () => {
   it("includes the ACLs for a worker's retry topic and for the scheduler", async () => {
     const names = async (options: string) =>
       jsonLines(await acl('add', ...options.split(' '), '--user', 'u', '--dry-run', '--json')).map(
-        (one) => one['resourceName'],
+        (entry) => entry['resourceName'],
       )
     for (const kind of ['consumer', 'queue'])
       expect(await names(`--for ${kind} --topic a --group g --retry-topic __retry.g`)).toEqual(

@@ -206,7 +206,7 @@ describe('millrace security init', () => {
     const file = join(made, 'node-1.properties')
     const init = (...args: string[]) => run(['security', 'init', made, '--nodes', '1', ...args])
     const valuesOf = (path: string) =>
-      new Map(parseProperties(readFileSync(path, 'utf8')).map((one) => [one.key, one.value]))
+      new Map(parseProperties(readFileSync(path, 'utf8')).map((setting) => [setting.key, setting.value]))
     await init()
     const changed = readFileSync(file, 'utf8').replace(/^log.dirs=.*/m, 'log.dirs=/disks/1,/disks/2')
     writeFileSync(file, `${changed}log.retention.hours=8760\n`)

@@ -13,7 +13,8 @@ const remove = (name: string): string =>
   `payload: {"type":"REMOVE_USER_SCRAM_CREDENTIAL_RECORD","version":0,"data":{"name":"${name}","mechanism":1}}`
 const lines = (start: number, records: readonly string[]): string[] =>
   records.map(
-    (one, at) => `| offset: ${start + at} CreateTime: 1 keySize: -1 valueSize: 8 sequence: -1 headerKeys: [] ${one}`,
+    (record, at) =>
+      `| offset: ${start + at} CreateTime: 1 keySize: -1 valueSize: 8 sequence: -1 headerKeys: [] ${record}`,
   )
 const segment = (start: number, ...records: string[]): string[] => [
   `Dumping ${start}.log`,

@@ -90,7 +90,10 @@ describe('millrace connector', () => {
   it('creates, shows, pauses, resumes and deletes a connector', async () => {
     const file = join(directory, 'notes.txt')
     writeFileSync(file, 'first\n')
-    const settings = ['connector.class=file-source', `file=${file}`, 'topic=notes'].flatMap((one) => ['--set', one])
+    const settings = ['connector.class=file-source', `file=${file}`, 'topic=notes'].flatMap((setting) => [
+      '--set',
+      setting,
+    ])
     expect(await connector('create', 'notes', ...settings)).toMatchObject({ code: 0, stderr: '' })
     await expect.poll(async () => (await connector('list')).stdout).toMatch(/^notes +source +RUNNING +1\/1/m)
     expect(await cluster.records('notes', { count: 1, value: text })).toMatchObject([{ value: 'first' }])
@@ -106,7 +109,7 @@ describe('millrace connector', () => {
 
   it('shows the error of a failed task, and exits with 1', async () => {
     const settings = ['connector.class=file-sink', `file=${directory}/no/such/folder`, 'topics=notes'].flatMap(
-      (one) => ['--set', one],
+      (setting) => ['--set', setting],
     )
     await connector('create', 'broken', ...settings)
     await expect.poll(async () => (await connector('list')).stdout).toMatch(/^broken .*no such file or directory/m)

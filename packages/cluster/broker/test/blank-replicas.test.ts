@@ -5,7 +5,7 @@ import type { BrokerReplica } from '../src/replicas/replica.ts'
 import { Cluster, eventually, sleep, type TestBroker } from './cluster.ts'
 
 /** Three brokers that crashed before they knew of a new topic: all are in the ISR of its partition, and none has a log. */
-async function unmade(seed: string): Promise<Cluster> {
+async function clusterWithoutLogs(seed: string): Promise<Cluster> {
   const cluster = await Cluster.started(seed, 3)
   for (const id of [1, 2, 3]) cluster.broker(id).kill()
   cluster.controller.createTopic('t', [[1, 2, 3]], { 'min.insync.replicas': '2' })
@@ -43,7 +43,7 @@ function giveIdAway({ disk }: TestBroker): Promise<void> {
 
 describe('a partition whose brokers all restarted before one of them had created its log', () => {
   it('gets a leader when all brokers are back, one after another', async () => {
-    await using cluster = await unmade('blank-one-by-one')
+    await using cluster = await clusterWithoutLogs('blank-one-by-one')
     // Broker 1 creates a log and follows a leader that is down. The other brokers find that they should have a log but
     // do not.
     for (const id of [1, 2]) await cluster.broker(id).start()
@@ -58,7 +58,7 @@ describe('a partition whose brokers all restarted before one of them had created
   })
 
   it('gets a leader when all brokers come back together, also a second time', async () => {
-    await using cluster = await unmade('blank-together')
+    await using cluster = await clusterWithoutLogs('blank-together')
     for (let round = 0; round < 2; round++) {
       await Promise.all([1, 2, 3].map((id) => cluster.broker(id).start()))
       await eventually(() => expect(cluster.controller.partition('t').leader).not.toBe(-1))
@@ -68,13 +68,15 @@ describe('a partition whose brokers all restarted before one of them had created
   })
 
   it('has no leader while one of the brokers is missing', async () => {
-    await using cluster = await unmade('blank-one-away')
+    await using cluster = await clusterWithoutLogs('blank-one-away')
     for (const id of [1, 2, 3]) cluster.controller.fence(id)
     expect(cluster.controller.partition('t')).toMatchObject({ leader: -1, elr: [2, 3] })
     for (const id of [1, 2]) await cluster.broker(id).start()
     const waiting = { leader: -1, isr: [], elr: [3] }
     await eventually(() =>
-      expect(cluster.controller.partition('t').directories.filter((one) => one === UNASSIGNED).length).toBe(2),
+      expect(cluster.controller.partition('t').directories.filter((directory) => directory === UNASSIGNED).length).toBe(
+        2,
+      ),
     )
     await sleep(100)
     expect(cluster.controller.partition('t')).toMatchObject(waiting)
@@ -87,7 +89,7 @@ describe('a partition whose brokers all restarted before one of them had created
   })
 
   it('gets a leader from the next controller if the first one has lost the reports', async () => {
-    await using cluster = await unmade('blank-deaf')
+    await using cluster = await clusterWithoutLogs('blank-deaf')
     for (const id of [1, 2, 3]) cluster.controller.fence(id)
     cluster.controller.deaf = true
     const starting = [1, 2, 3].map((id) => cluster.broker(id).start())

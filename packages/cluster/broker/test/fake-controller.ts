@@ -231,7 +231,9 @@ export class FakeController {
       case 'quarantined': {
         if (this.deaf) return
         const { brokerId, brokerEpoch } = session
-        const partitions = frame.partitions.map((one) => (this.keepsAcks ? { ...one, revokesAcks: false } : one))
+        const partitions = frame.partitions.map((report) =>
+          this.keepsAcks ? { ...report, revokesAcks: false } : report,
+        )
         this.decide({ kind: 'quarantine', brokerId, brokerEpoch, partitions })
         return
       }

@@ -146,7 +146,7 @@ class Model {
   }
 
   private start(): string {
-    const id = BROKERS.find((one) => !this.cluster.running.includes(one))
+    const id = BROKERS.find((candidate) => !this.cluster.running.includes(candidate))
     if (id === undefined) return 'nothing'
     this.cluster.start(id)
     return `start ${id}`
@@ -176,7 +176,9 @@ class Model {
       }
     await this.cluster.pass(2_000)
     for (const id of BROKERS) {
-      const own = [...this.cluster.controller.image.partitionsOf(id)].map((one) => `${one.topic}-${one.partition}`)
+      const own = [...this.cluster.controller.image.partitionsOf(id)].map(
+        (assigned) => `${assigned.topic}-${assigned.partition}`,
+      )
       const directories: string[] = []
       for (const name of await this.cluster.dirs(id))
         if (own.includes(name) || (name !== 'stray' && !(await this.isLeftAlone(id, name)))) directories.push(name)

@@ -8,7 +8,7 @@ const TOPICS = ['t', 'u', 'v']
 const STORM_MS = 3_000
 
 /** Injects seeded random faults into a cluster, one at a time. */
-class Weather {
+class FaultInjector {
   private readonly cluster: Cluster
   private readonly random: SeededRandom
   readonly trace: string[] = []
@@ -107,7 +107,7 @@ class Weather {
 
   heal(): void {
     const names = ['c0', 'b1', 'b2', 'b3']
-    for (const one of names) for (const other of names) if (one < other) this.cluster.network.heal(one, other)
+    for (const host of names) for (const other of names) if (host < other) this.cluster.network.heal(host, other)
   }
 }
 
@@ -134,7 +134,7 @@ describe('a storm', () => {
     async (seed) => {
       await using cluster = await Cluster.started(seed, 3, { ...ATTENTIVE, controlledShutdownTimeoutMs: 500 })
       for (const topic of TOPICS) await cluster.topic(topic, [1, 2, 3], { 'min.insync.replicas': '2' })
-      const weather = new Weather(cluster, new SeededRandom(seed))
+      const weather = new FaultInjector(cluster, new SeededRandom(seed))
       const over = new AbortController()
       const producers = TOPICS.flatMap((topic) =>
         ['p', 'q'].map((name) => produceUntil(cluster, topic, name, over.signal)),

@@ -99,7 +99,7 @@ export class CommittedMetadata {
   frameAfter(index: number): EntriesFrame {
     const known = this.frames.get(index)
     if (known !== undefined) return known
-    const entries = this.history.after(index, LIMITS.metadataFrameBytes).map((one) => this.history.toWire(one))
+    const entries = this.history.after(index, LIMITS.metadataFrameBytes).map((entry) => this.history.toWire(entry))
     const bytes = ControllerFrame.encode({ kind: 'records', entries, committedIndex: this.index, lost: null })
     const frame = { bytes, lastIndex: entries.at(-1)?.index ?? this.index }
     if (this.frames.size >= KEPT_FRAMES) this.frames.clear()

@@ -332,7 +332,7 @@ export class Proposals {
     const queued = this.queueResponses({ isConfirmed: false })
     if (queued.length === 0) return
     this.confirm((leads) => {
-      for (const one of queued) one.isConfirmed = leads
+      for (const response of queued) response.isConfirmed = leads
       this.respond()
     })
   }
@@ -367,7 +367,7 @@ export class Proposals {
       run: (committed) => run(committed, index),
     }))
     this.undecided = []
-    for (const one of queued) this.waiting.push(one)
+    for (const response of queued) this.waiting.push(response)
     return queued
   }
 

@@ -34,7 +34,9 @@ describe('three nodes with a real quorum', () => {
     const survivors = [...trio.nodes.values()]
     const moved = (): boolean =>
       survivors.every((node) =>
-        node.image.topicByName('t')?.partitions.every((one) => one.leader !== leader.id && one.leader !== -1),
+        node.image
+          .topicByName('t')
+          ?.partitions.every((partition) => partition.leader !== leader.id && partition.leader !== -1),
       )
     // This limit is below the 3 s session timeout, so only a refused probe can have fenced the node in time.
     await trio.until(moved, 'leaderships among the survivors', 2500)
@@ -78,7 +80,9 @@ describe('three nodes with a real quorum', () => {
     leaving.wantShutdown = true
     await trio.until(() => leaving.mayShutDown, 'the permission', 2000)
     const partitions = leader.image.topicByName('t')?.partitions ?? []
-    expect(partitions.some((one) => one.leader === leaving.id || one.isr.includes(leaving.id))).toBe(false)
+    expect(partitions.some((partition) => partition.leader === leaving.id || partition.isr.includes(leaving.id))).toBe(
+      false,
+    )
   })
 
   test('carry a request out once if the active controller stops before it is committed', async () => {

@@ -73,7 +73,7 @@ function list(registry: GroupRegistry, { states, types, reply }: ListGroups, out
 
 /** Returns a case-insensitive matcher. An empty filter matches everything. */
 function buildMatcher(filter: readonly string[]): (value: string) => boolean {
-  const requested = new Set(filter.map((one) => one.toLowerCase()))
+  const requested = new Set(filter.map((name) => name.toLowerCase()))
   return (value) => requested.size === 0 || requested.has(value.toLowerCase())
 }
 

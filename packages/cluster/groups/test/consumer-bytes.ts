@@ -31,7 +31,7 @@ export function assigned(bytes: Uint8Array, what: 'assigned' | 'owned' = 'assign
   // The owned partitions follow after the topic and the empty user data.
   const at = what === 'assigned' ? 2 : 2 + 4 + 3 + 4
   if (view.getInt32(at) === 0) return []
-  return Array.from({ length: view.getInt32(at + 7) }, (_, one) => view.getInt32(at + 11 + 4 * one))
+  return Array.from({ length: view.getInt32(at + 7) }, (_, index) => view.getInt32(at + 11 + 4 * index))
 }
 
 const NO_BYTES = [0xff, 0xff, 0xff, 0xff]
@@ -42,7 +42,7 @@ function partitionsOf(topics: Readonly<Record<string, readonly number[]>>): numb
 }
 
 function text(value: string): number[] {
-  return [value.length >> 8, value.length & 0xff, ...Array.from(value, (one) => one.charCodeAt(0))]
+  return [value.length >> 8, value.length & 0xff, ...Array.from(value, (char) => char.charCodeAt(0))]
 }
 
 function int32(value: number): number[] {

@@ -39,11 +39,11 @@ test('returns each due group once, the earliest first, by its earliest noted tim
     fc.property(fc.array(step, { maxLength: 200 }), (steps) => {
       const due = new DueGroups()
       const model = new Model()
-      for (const one of steps) {
+      for (const action of steps) {
         let isRight = true
-        if (one.kind === 'take') isRight = model.mayBeTaken(due.take(one.at), one.at)
-        else if (one.kind === 'forget') [due, model].forEach((each) => each.forget(one.group))
-        else [due, model].forEach((each) => each.schedule(one.group, one.at))
+        if (action.kind === 'take') isRight = model.mayBeTaken(due.take(action.at), action.at)
+        else if (action.kind === 'forget') [due, model].forEach((each) => each.forget(action.group))
+        else [due, model].forEach((each) => each.schedule(action.group, action.at))
         expect([isRight, due.earliestMs]).toEqual([true, model.earliestMs])
       }
     }),

@@ -22,7 +22,7 @@ const bytes = fc.constantFrom(
   new Uint8Array([0, 0, 0x7f, 0xff, 0xff, 0xff]),
   subscription(['a', 'b']),
 )
-const few = <T>(one: fc.Arbitrary<T>): fc.Arbitrary<T[]> => fc.array(one, { maxLength: 3 })
+const few = <T>(item: fc.Arbitrary<T>): fc.Arbitrary<T[]> => fc.array(item, { maxLength: 3 })
 const epoch = fc.constantFrom(-2, -1, 0, 1, 2, 2_147_483_647)
 const partitions = few(fc.record({ partition: int32, offset: int64, leaderEpoch: int32, metadata: name }))
 const partitionsOf = few(fc.record({ name, partitions: few(int32) }))

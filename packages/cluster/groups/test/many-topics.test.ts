@@ -26,13 +26,14 @@ test('a change of a topic makes only the groups that read it look up their topic
   const lookups = vi.spyOn(harness.topics, 'byName')
   const listings = vi.spyOn(harness.topics, 'names')
   const rebalanced = (change: () => unknown): string[] => {
-    const generations = (): string[] => Array.from(harness.shard.groups(), (one) => `${one.groupId} ${one.generation}`)
+    const generations = (): string[] =>
+      Array.from(harness.shard.groups(), (group) => `${group.groupId} ${group.generation}`)
     const before = generations()
     lookups.mockClear()
     change()
     harness.advance(1)
     expect(lookups.mock.calls.length).toBeLessThan(50)
-    return generations().flatMap((one) => (before.includes(one) ? [] : one.split(' ', 1)))
+    return generations().flatMap((entry) => (before.includes(entry) ? [] : entry.split(' ', 1)))
   }
   expect(rebalanced(() => harness.topics.set('unread', 1))).toEqual([])
   expect(rebalanced(() => harness.topics.set('g2.new', 1))).toEqual(['g2'])

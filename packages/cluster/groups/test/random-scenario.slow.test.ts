@@ -52,7 +52,7 @@ test.each([
     fc.assert(
       fc.property(fc.array(step(weights), { minLength: 10, maxLength: 120, size: 'max' }), (steps) => {
         const scenario = new RandomScenario()
-        for (const one of steps) scenario.do(one)
+        for (const action of steps) scenario.do(action)
         committed += scenario.committed
       }),
       { numRuns: 25 * inject('depth') },

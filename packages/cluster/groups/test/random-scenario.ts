@@ -345,7 +345,7 @@ export class RandomScenario {
         const key = `${id}:${partition}`
         const state = producerId < 0 ? 'counts' : 'open'
         const before = (this.acknowledged.get(key) ?? []).filter(
-          (one) => one.state !== 'open' || one.producerId !== producerId,
+          (entry) => entry.state !== 'open' || entry.producerId !== producerId,
         )
         this.acknowledged.set(key, [...before, { offset, producerId, atMs: this.trueMs, state }])
       },
@@ -357,11 +357,11 @@ export class RandomScenario {
     this.log.push({ key: new Uint8Array(), value: null, producerId, ends: commit ? 'commit' : 'abort' })
     this.shard.transactionEnded?.(producerId, commit)
     for (const [key, all] of this.acknowledged) {
-      const isOwn = (one: Acknowledged): boolean => one.state === 'open' && one.producerId === producerId
-      if (commit) for (const one of all) if (isOwn(one)) one.state = 'counts'
+      const isOwn = (entry: Acknowledged): boolean => entry.state === 'open' && entry.producerId === producerId
+      if (commit) for (const entry of all) if (isOwn(entry)) entry.state = 'counts'
       this.acknowledged.set(
         key,
-        all.filter((one) => !isOwn(one)),
+        all.filter((entry) => !isOwn(entry)),
       )
     }
   }
@@ -372,7 +372,7 @@ export class RandomScenario {
     const view = this.shard.group(GROUP)
     // A classic member's subscription takes effect only once the member is part of a generation.
     const readers =
-      view?.state === 'PreparingRebalance' ? [] : Array.from(view?.describeMembers() ?? [], (one) => one.clientId)
+      view?.state === 'PreparingRebalance' ? [] : Array.from(view?.describeMembers() ?? [], (member) => member.clientId)
     for (const { name, topics } of this.clients)
       if (readers.includes(name)) for (const topic of topics) this.lastReadMs.set(topic, this.trueMs)
     for (const name of NAMES)

@@ -175,7 +175,7 @@ export class RandomWorld {
       client.memberId = memberId
       client.joined = response
       assert(members.length === 0 || leader === memberId, 'only the leader receives the members')
-      assert(members.length === 0 || members.some((one) => one.memberId === leader), 'the leader is a member')
+      assert(members.length === 0 || members.some((member) => member.memberId === leader), 'the leader is a member')
       // A static member that restarts while it is leader stays leader with a new member id.
       const key = `${client.groupId} ${this.coordinators} ${this.groupIncarnation(client.groupId)} ${generation}`
       const before = this.leaders.get(key)
@@ -396,7 +396,7 @@ function isStatic(memberId: string): boolean {
 }
 
 function partitionsOf(at: number, members: number): number[] {
-  return Array.from({ length: PARTITIONS }, (_, partition) => partition).filter((one) => one % members === at)
+  return Array.from({ length: PARTITIONS }, (_, partition) => partition).filter((index) => index % members === at)
 }
 
 function offsetsOf(shard: GroupShard, groupId: string): Map<string, number> {

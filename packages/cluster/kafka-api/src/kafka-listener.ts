@@ -249,7 +249,7 @@ export class ServingListener implements KafkaListener, ConnectionHost {
    */
   private closeSilent(silent: ReadonlySet<BudgetWaiter>): void {
     if (silent.size === 0) return
-    const largestFirst = [...this.connections].filter((one) => silent.has(one))
+    const largestFirst = [...this.connections].filter((candidate) => silent.has(candidate))
     largestFirst.sort((a, b) => b.heldBytes - a.heldBytes)
     for (const connection of largestFirst) {
       if (this.requestBudget.used <= (this.requestBudget.limit / 4) * 3) return
@@ -266,7 +266,10 @@ export class ServingListener implements KafkaListener, ConnectionHost {
    */
   private closeWaiting(sinceUs: number): void {
     const { waitingLimit } = this.requestBudget
-    const waiting = Array.from(this.connections, (one) => ({ connection: one, bytes: one.bytesWaitingSince(sinceUs) }))
+    const waiting = Array.from(this.connections, (candidate) => ({
+      connection: candidate,
+      bytes: candidate.bytesWaitingSince(sinceUs),
+    }))
     let total = waiting.reduce((sum, { bytes }) => sum + bytes, 0)
     if (total <= waitingLimit) return
     for (const { connection, bytes } of waiting.sort((a, b) => b.bytes - a.bytes)) {
@@ -283,7 +286,7 @@ export class ServingListener implements KafkaListener, ConnectionHost {
    */
   private closeStalled(nowUs: number): void {
     const { responseBudget } = this
-    const stalled = [...this.connections].filter((one) => one.stalledBytes(nowUs) > 0)
+    const stalled = [...this.connections].filter((candidate) => candidate.stalledBytes(nowUs) > 0)
     for (const connection of stalled.sort((a, b) => b.stalledBytes(nowUs) - a.stalledBytes(nowUs))) {
       if (responseBudget.used <= (responseBudget.limit / 4) * 3) return
       const reason = `it did not read its responses, and such responses use all of the ${responseBudget.limit} bytes for them`

@@ -202,7 +202,7 @@ test.each([
   [ConsumerGroupDescribeApi, 'groupIds'],
   [DescribeTransactionsApi, 'transactionalIds'],
 ])('$name checks the longest list that a request can have without keeping the node busy for long', (api, field) => {
-  const { access } = API_TABLE.find((one) => one.api === api) as (typeof API_TABLE)[number]
+  const { access } = API_TABLE.find((entry) => entry.api === api) as (typeof API_TABLE)[number]
   const ids = Array.from({ length: 100_000 }, (_, at) => String(at))
   const isAllowed = (_operation: Operation, id: string): boolean => id !== '7'
   const permissions = { mayGroup: isAllowed, mayTransactionalId: isAllowed } as never

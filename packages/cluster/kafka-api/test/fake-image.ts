@@ -149,6 +149,6 @@ export class FakeImage implements ClusterImage {
 
   *partitionsOf(brokerId: number): Iterable<PartitionImage> {
     for (const { partitions } of this.topics.values())
-      for (const one of partitions) if (one.replicas.includes(brokerId)) yield one
+      for (const partition of partitions) if (partition.replicas.includes(brokerId)) yield partition
   }
 }

@@ -107,7 +107,7 @@ export class FakeSharePartition {
       this.records.slice(firstOffset, lastOffset + 1).map((record, at) => ({ record, type: types[at] ?? types[0] })),
     )
     if (changes.some(({ record }) => record.holder !== member)) return ErrorCode.INVALID_RECORD_STATE
-    for (const { record, type } of changes.filter((one) => one.type !== RENEW)) {
+    for (const { record, type } of changes.filter((change) => change.type !== RENEW)) {
       record.holder = null
       record.isFinished = type !== RELEASE
     }

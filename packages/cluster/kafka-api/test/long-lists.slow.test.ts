@@ -20,7 +20,7 @@ import { groupHarness, OK } from './fake-groups.ts'
 import { type Harness, harness } from './harness.ts'
 
 const MIB = 1024 * 1024
-const many = <T>(one: T, count = 90_000): T[] => Array.from({ length: count }, () => one)
+const many = <T>(item: T, count = 90_000): T[] => Array.from({ length: count }, () => item)
 const transaction = (transactionalId: string, partitions: number) => ({
   transactionalId,
   state: 'Ongoing',

@@ -96,7 +96,7 @@ describe('over a real broker', () => {
     await using cluster = new Cluster('kcat-rack', 2)
     const properties = new Map([['replica.selector.class', 'org.apache.kafka.common.replica.RackAwareReplicaSelector']])
     const listeners = await Promise.all(
-      cluster.brokers.map((one) => startListener(one, { rack: `rack-${one.id}`, properties })),
+      cluster.brokers.map((broker) => startListener(broker, { rack: `rack-${broker.id}`, properties })),
     )
     await cluster.topic('t', [1, 2])
     await cluster.isr('t', [1, 2])

@@ -107,7 +107,8 @@ export function compareDivided(from: FollowedImage, properties: Properties, requ
   expect(fork.divided(request, checkPart)).toEqual(response)
   expect(partitionsOf(fork.follower)).toEqual(partitionsOf(atomic.follower))
   expect(partitionsOf(fork.machine.image)).toEqual(partitionsOf(atomic.follower))
-  const brokers = ({ follower }: Fork): unknown => [...follower.brokers.values()].map((one) => ({ ...one, epoch: 0 }))
+  const brokers = ({ follower }: Fork): unknown =>
+    [...follower.brokers.values()].map((broker) => ({ ...broker, epoch: 0 }))
   expect(brokers(fork)).toEqual(brokers(atomic))
 }
 
@@ -120,14 +121,18 @@ function unsettled(image: FollowedImage, properties: Properties): readonly strin
   const before = partitionsOf(fork.follower)
   fork.write([SPLIT_DECISIONS])
   fork.atomic({ kind: 'settlePartitions' })
-  const changed = before.filter((one) => fork.follower.partition(one.topicId, one.partition)?.leader !== one.leader)
+  const changed = before.filter(
+    (entry) => fork.follower.partition(entry.topicId, entry.partition)?.leader !== entry.leader,
+  )
   expect(
-    changed.filter((one) => fork.follower.partition(one.topicId, one.partition)?.lostToEpoch !== one.leaderEpoch + 1),
+    changed.filter(
+      (entry) => fork.follower.partition(entry.topicId, entry.partition)?.lostToEpoch !== entry.leaderEpoch + 1,
+    ),
   ).toEqual([])
   const clusterWide = image.configs({ kind: 'broker', name: '' })
   const mayLose = ({ topic }: PartitionImage): boolean =>
     allowsUncleanElection(image.configs({ kind: 'topic', name: topic }), clusterWide, properties)
-  expect(changed.filter((one) => !mayLose(one))).toEqual([])
+  expect(changed.filter((entry) => !mayLose(entry))).toEqual([])
   return changed.map(partitionIdKey)
 }
 

@@ -230,7 +230,8 @@ export function plain(image: ClusterImage): unknown {
     brokerConfigs: settings('broker', ['', ...[...image.brokers.keys()].map(String)]),
     replicas: sorted(
       [...image.brokers.keys()].map(
-        (id) => [id, [...image.partitionsOf(id)].map((one) => `${one.topic}-${one.partition}`).sort(byText)] as const,
+        (id) =>
+          [id, [...image.partitionsOf(id)].map((entry) => `${entry.topic}-${entry.partition}`).sort(byText)] as const,
       ),
     ),
   }

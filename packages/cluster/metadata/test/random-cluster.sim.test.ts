@@ -180,7 +180,7 @@ class World {
   create(): void {
     const { image } = this.harness
     if (image.topics.size > 8) return
-    const name = this.pick(NAMES.filter((one) => image.topicByName(one) === null)) as string
+    const name = this.pick(NAMES.filter((candidate) => image.topicByName(candidate) === null)) as string
     const configs = this.chance(0.2) ? [{ name: 'min.insync.replicas', value: String(1 + this.random.below(3)) }] : []
     const [result] = this.harness.ask({
       kind: 'createTopics',
@@ -399,7 +399,7 @@ function restore(held: Map<string, number>, before: ReadonlyMap<string, number>)
 }
 
 function equal(a: readonly number[], b: readonly number[]): boolean {
-  return a.length === b.length && a.every((one, at) => one === b[at])
+  return a.length === b.length && a.every((item, at) => item === b[at])
 }
 
 function nameOf({ topicId, partition }: { topicId: Uuid; partition: number }): string {
@@ -469,7 +469,7 @@ function checkHistory(world: World, partition: PartitionImage): void {
     must(held === log.acked, `${key}: leader ${leader} holds ${held} of ${log.acked} acknowledged records`)
     return
   }
-  const assigned = old.directories.filter((one) => one !== UNASSIGNED)
+  const assigned = old.directories.filter((id) => id !== UNASSIGNED)
   const blank = log.acked === 0 && assigned.length < 2
   // A partition with one replica is never marked as recovering. It was empty if it has no directory or was just
   // reported blank.
@@ -515,8 +515,10 @@ class Follower {
   follow(world: World): void {
     const { changes } = world.harness
     if (changes === null) return
-    for (const topic of changes.deletedTopics) for (const one of topic.partitions) this.partitions.delete(nameOf(one))
-    for (const topic of changes.createdTopics) for (const one of topic.partitions) this.partitions.set(nameOf(one), one)
+    for (const topic of changes.deletedTopics)
+      for (const deleted of topic.partitions) this.partitions.delete(nameOf(deleted))
+    for (const topic of changes.createdTopics)
+      for (const created of topic.partitions) this.partitions.set(nameOf(created), created)
     for (const { topicId, partition } of changes.partitions) {
       const one = world.harness.image.partition(topicId, partition) as PartitionImage
       this.partitions.set(nameOf(one), one)
@@ -527,7 +529,7 @@ class Follower {
     const all = [...image.topics.values()].flatMap((topic) => topic.partitions)
     must(
       this.partitions.size === all.length &&
-        all.every((one) => isDeepStrictEqual(this.partitions.get(nameOf(one)), one)),
+        all.every((partition) => isDeepStrictEqual(this.partitions.get(nameOf(partition)), partition)),
       'the changes add up to the image',
     )
   }

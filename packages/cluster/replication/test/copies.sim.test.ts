@@ -26,7 +26,7 @@ class CompactedLog extends ModelLog {
   private readonly gone = new Set<number>()
 
   override slice(from: number, to: number): ReturnType<ModelLog['slice']> {
-    return super.slice(from, to).map((one, at) => (this.gone.has(from + at) ? { ...one, value: '' } : one))
+    return super.slice(from, to).map((record, at) => (this.gone.has(from + at) ? { ...record, value: '' } : record))
   }
 
   /** Removes the first tombstone below `limit`, and its value. Returns the offset after it, or null. */

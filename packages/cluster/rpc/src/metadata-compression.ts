@@ -36,9 +36,9 @@ export function withoutCompression(encoded: Uint8Array): Uint8Array {
   if (frame.kind === 'snapshot' && frame.compressed)
     return ControllerFrame.encode({ ...frame, data: decompressMetadata(frame.data, frame), compressed: false })
   if (frame.kind !== 'records' || !frame.entries.some(({ compressed }) => compressed)) return encoded
-  const entries = frame.entries.map((one) => ({
-    ...one,
-    payload: decompressMetadata(one.payload, one),
+  const entries = frame.entries.map((entry) => ({
+    ...entry,
+    payload: decompressMetadata(entry.payload, entry),
     compressed: false,
   }))
   return ControllerFrame.encode({ ...frame, entries })

@@ -282,8 +282,8 @@ export type Declaration = ProtoMessage<object> | ProtoFrame<object> | ProtoEnum<
 /** Collects the messages, frames and enums in `values`, including nested ones, without duplicates. */
 export function declarationsIn(values: readonly unknown[]): Declaration[] {
   const open = new Set(values.filter((value) => typeof value === 'object') as (Declaration | WireType<unknown>)[])
-  for (const one of open)
-    if ('cases' in one) for (const [, message] of Object.values(one.cases)) open.add(message)
-    else if ('fields' in one) for (const { type } of Object.values(one.fields)) open.add(type)
-  return [...open].filter((one): one is Declaration => 'cases' in one || 'fields' in one || 'words' in one)
+  for (const item of open)
+    if ('cases' in item) for (const [, message] of Object.values(item.cases)) open.add(message)
+    else if ('fields' in item) for (const { type } of Object.values(item.fields)) open.add(type)
+  return [...open].filter((item): item is Declaration => 'cases' in item || 'fields' in item || 'words' in item)
 }

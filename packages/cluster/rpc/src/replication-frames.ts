@@ -88,15 +88,16 @@ function encodeAll<M extends { readonly session: number; readonly logStart: numb
   messages: readonly M[],
   offsetOf: (message: M) => number,
 ): Uint8Array {
-  const lengthOf = (one: M): number => numberBytes(one.session) + numberBytes(offsetOf(one)) + numberBytes(one.logStart)
+  const lengthOf = (item: M): number =>
+    numberBytes(item.session) + numberBytes(offsetOf(item)) + numberBytes(item.logStart)
   let bytes = 0
-  for (const one of messages) bytes += 2 + lengthOf(one)
+  for (const item of messages) bytes += 2 + lengthOf(item)
   const to = new FieldWriter(bytes)
-  for (const one of messages) {
-    to.field(key, lengthOf(one))
-    to.number(1, one.session)
-    to.number(2, offsetOf(one))
-    to.number(3, one.logStart)
+  for (const item of messages) {
+    to.field(key, lengthOf(item))
+    to.number(1, item.session)
+    to.number(2, offsetOf(item))
+    to.number(3, item.logStart)
   }
   return to.bytes
 }

@@ -18,13 +18,13 @@ type Message = ProtoMessage<object>
 type Frame = ProtoFrame<object>
 type Choice = ProtoEnum<string>
 
-const isMessage = (one: unknown): one is Message => typeof one === 'object' && one !== null && 'fields' in one
-const isFrame = (one: unknown): one is Frame => typeof one === 'object' && one !== null && 'cases' in one
-const isChoice = (one: unknown): one is Choice => typeof one === 'object' && one !== null && 'words' in one
+const isMessage = (value: unknown): value is Message => typeof value === 'object' && value !== null && 'fields' in value
+const isFrame = (value: unknown): value is Frame => typeof value === 'object' && value !== null && 'cases' in value
+const isChoice = (value: unknown): value is Choice => typeof value === 'object' && value !== null && 'words' in value
 
 const declared = declarationsIn(Object.values(rpc))
-const messages = new Map(declared.filter(isMessage).map((one) => [one.name, one]))
-const frames = new Map(declared.filter(isFrame).map((one) => [one.name, one]))
+const messages = new Map(declared.filter(isMessage).map((message) => [message.name, message]))
+const frames = new Map(declared.filter(isFrame).map((declaration) => [declaration.name, declaration]))
 
 /** Random values of a message, often with numbers at or near the limits of their type. */
 function anyOf(message: Message): fc.Arbitrary<Record<string, unknown>> {

@@ -78,7 +78,7 @@ beforeEach(async () => {
   listener = await awaitCall<Listener>(env, (done) => peers.listen(localhost, accept, done))
 })
 afterEach(async () => {
-  for (const one of extra) one.destroy()
+  for (const resource of extra) resource.destroy()
   await awaitCall<void>(env, (done) => listener.close(done))
 })
 
@@ -281,7 +281,7 @@ describe('a node that opens streams', () => {
 
   test('sees a broken stream within milliseconds when the connection is refused', async () => {
     const address = await server(() => {})
-    for (const one of extra) one.destroy()
+    for (const resource of extra) resource.destroy()
     await new Promise((resolve) => setTimeout(resolve, 10))
     for (let time = 0; time < 3; time++) {
       const handler = new RecordingHandler()

@@ -27,7 +27,7 @@ export function complaintsAbout(disk: CrashDisk, dir: string): string[] {
   const complaints = names
     .filter((name) => /^\d{20}\.(index|timeindex)$/.test(name) && !names.includes(`${name.slice(0, 20)}.log`))
     .map((name) => `${name} is of no segment`)
-  for (const name of names.filter((one) => /^\d{20}\.log$/.test(one))) {
+  for (const name of names.filter((file) => /^\d{20}\.log$/.test(file))) {
     const base = name.slice(0, 20)
     const missing = ['index', 'timeindex'].filter((kind) => !names.includes(`${base}.${kind}`))
     if (missing.length > 0) complaints.push(`${base} has no ${missing.join(' and no ')}`)
@@ -72,7 +72,7 @@ function timeComplaints(base: number, index: Uint8Array, batches: readonly Uint8
   for (let at = 0; at + TIME_ENTRY_BYTES <= index.length; at += TIME_ENTRY_BYTES) {
     const timestamp = readInt64(index, at)
     const offset = base + readInt32(index, at + 8)
-    const batch = batches.find((one) => lastOffset(one, 0) >= offset)
+    const batch = batches.find((candidate) => lastOffset(candidate, 0) >= offset)
     if (batch === undefined || lastOffset(batch, 0) !== offset) complaints.push(`no batch ends at ${offset}`)
     else if (newestIn(batch) !== timestamp)
       complaints.push(`time ${timestamp} of the batch at ${baseOffset(batch, 0)} is ${newestIn(batch)}`)

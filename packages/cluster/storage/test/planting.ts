@@ -8,7 +8,7 @@ const undo: (() => void)[] = []
 
 /** Undoes all replacements. Call it after each test. */
 export function restore(): void {
-  for (const one of undo.splice(0)) one()
+  for (const revert of undo.splice(0)) revert()
 }
 
 /** Makes a getter always return the given value. */

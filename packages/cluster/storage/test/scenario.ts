@@ -471,10 +471,10 @@ export class Scenario {
 
   /** Returns the base offset of the segment after this file's segment, or Infinity if there is none. */
   private nextBase(path: string): number {
-    const baseOf = (one: string): number => Number(/(\d+)\.\w+$/.exec(one)?.[1])
+    const baseOf = (name: string): number => Number(/(\d+)\.\w+$/.exec(name)?.[1])
     const bases = this.opened.world.disk
       .paths()
-      .filter((one) => /topic-0\/\d+\.log$/.test(one))
+      .filter((name) => /topic-0\/\d+\.log$/.test(name))
       .map(baseOf)
     return Math.min(...bases.filter((base) => base > baseOf(path)))
   }
@@ -490,7 +490,7 @@ export class Scenario {
     // index may keep truncated entries until the next shutdown.
     if (!this.lacked) assert.deepEqual(complaintsAbout(disk, '/data/topic-0'), [])
     this.heal()
-    const powerCut = this.loseSome()
+    const powerCut = this.crashDisk()
     // Without a power loss, everything in the page cache survives.
     if (!this.crashRecovering() && !powerCut && !this.lacked)
       if (this.mode === 'pagecache') this.model.durable(this.log.endOffset)
@@ -524,7 +524,7 @@ export class Scenario {
   }
 
   /** Simulates a power loss or a process crash at random, and returns true for a power loss. */
-  private loseSome(): boolean {
+  private crashDisk(): boolean {
     const { disk } = this.opened.world
     const powerCut = this.random.chance(80)
     if (powerCut) disk.crash(this.random)
@@ -543,7 +543,7 @@ export class Scenario {
       directoryOf(world, this.options()).open(() => undefined)
       world.run(this.random.below(25_000))
       world.kill()
-      powerCut = this.loseSome() || powerCut
+      powerCut = this.crashDisk() || powerCut
     }
     return powerCut
   }
@@ -576,7 +576,7 @@ export class Scenario {
   }
 
   /** Simulates a resource shortage for a few seconds during the next startup. Returns a function that ends it. */
-  private lackSoon({ disk, timers }: SimWorld): () => void {
+  private startShortageSoon({ disk, timers }: SimWorld): () => void {
     const [code, operations] = this.random.chance(50)
       ? (['EMFILE', /open|syncDir/] as const)
       : (['ENOSPC', /append|write/] as const)
@@ -592,7 +592,7 @@ export class Scenario {
   }
 
   private openNext(world: SimWorld, clean: boolean): Opened {
-    const heal = this.random.chance(20) ? this.lackSoon(world) : null
+    const heal = this.random.chance(20) ? this.startShortageSoon(world) : null
     const opened = openDirectory(world, this.options())
     heal?.()
     const { found } = opened

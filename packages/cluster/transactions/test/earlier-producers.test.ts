@@ -20,7 +20,7 @@ test('the state below any offset and the batches from there on give the state of
         return one
       })
       const copy = below(whole, start)
-      for (const one of log.slice(start)) copy.appended(one)
+      for (const later of log.slice(start)) copy.appended(later)
       for (const [id] of all) expect(copy.producer(id)).toEqual(whole.producer(id))
     }),
   )

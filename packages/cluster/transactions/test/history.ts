@@ -68,26 +68,29 @@ export class History {
       lastTimestamp: last.maxTimestamp,
       coordinatorEpoch: all.findLast(({ control }) => control)?.coordinatorEpoch ?? -1,
       txnStartOffset:
-        all.slice(all.findLastIndex(({ control }) => control) + 1).find((one) => one.transactional)?.baseOffset ?? -1,
+        all.slice(all.findLastIndex(({ control }) => control) + 1).find((entry) => entry.transactional)?.baseOffset ??
+        -1,
       batches,
     }
   }
 
   private of(producerId: number): AppendedBatch[] {
-    return this.log.slice(this.forgotten.get(producerId) ?? 0).filter((one) => one.producerId === producerId)
+    return this.log.slice(this.forgotten.get(producerId) ?? 0).filter((entry) => entry.producerId === producerId)
   }
 
   /** Checks a batch as if the staged batches were in the log. */
   private judge(asked: ProducerBatch, origin: BatchOrigin): Judged {
     const unwritten = this.staged
       .filter(({ producerId }) => producerId === asked.producerId)
-      .map((one) => ({ ...one, baseOffset: -1, maxTimestamp: -1, coordinatorEpoch: -1, aborts: false }))
+      .map((entry) => ({ ...entry, baseOffset: -1, maxTimestamp: -1, coordinatorEpoch: -1, aborts: false }))
     const all = [...this.of(asked.producerId), ...unwritten]
     const last = all.at(-1)
     if (last === undefined) return { outcome: 'accepted' }
     const numbered = origin === 'client' && !asked.control
     if (numbered && asked.producerEpoch === last.producerEpoch) {
-      const same = windowOf(all).find((one) => one.baseSequence === asked.baseSequence && lastOf(one) === lastOf(asked))
+      const same = windowOf(all).find(
+        (entry) => entry.baseSequence === asked.baseSequence && lastOf(entry) === lastOf(asked),
+      )
       if (same?.baseOffset === -1) return { outcome: 'staged' }
       if (same !== undefined)
         return { outcome: 'duplicate', baseOffset: same.baseOffset, timestampMs: same.maxTimestamp }
@@ -95,7 +98,7 @@ export class History {
     if (asked.producerEpoch < last.producerEpoch) return { outcome: 'refused', error: ErrorCode.INVALID_PRODUCER_EPOCH }
     if (numbered && asked.baseSequence !== this.next(all, asked))
       return { outcome: 'refused', error: ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER }
-    const open = all.slice(all.findLastIndex(({ control }) => control) + 1).some((one) => one.transactional)
+    const open = all.slice(all.findLastIndex(({ control }) => control) + 1).some((entry) => entry.transactional)
     if (open && !asked.transactional && !asked.control)
       return { outcome: 'refused', error: ErrorCode.INVALID_TXN_STATE }
     return { outcome: 'accepted' }
@@ -118,11 +121,11 @@ function windowOf(all: readonly AppendedBatch[]): readonly AppendedBatch[] {
     .slice(-5)
 }
 
-function toView(one: AppendedBatch): ProducedBatch {
-  const { baseSequence, baseOffset, lastOffsetDelta, maxTimestamp } = one
+function toView(appended: AppendedBatch): ProducedBatch {
+  const { baseSequence, baseOffset, lastOffsetDelta, maxTimestamp } = appended
   return {
     baseSequence,
-    lastSequence: lastOf(one),
+    lastSequence: lastOf(appended),
     baseOffset,
     lastOffset: baseOffset + lastOffsetDelta,
     timestampMs: maxTimestamp,

@@ -51,7 +51,9 @@ export class Partition {
     return this.log.flatMap((written, at) => {
       if (written.transaction !== transaction) return []
       const { producerId } = written.batch
-      const end = this.log.slice(at).find((one) => one.transaction === null && one.batch.producerId === producerId)
+      const end = this.log
+        .slice(at)
+        .find((entry) => entry.transaction === null && entry.batch.producerId === producerId)
       return [end !== undefined && !end.batch.aborts]
     })
   }

@@ -177,10 +177,10 @@ describe('a header with invalid producer fields', () => {
     fc.assert(
       fc.property(fc.array(headers, { maxLength: 20 }), (all) => {
         const states = new ProducerStates()
-        all.forEach((one, i) => {
-          states.check(batch(one), 'client')
+        all.forEach((header, i) => {
+          states.check(batch(header), 'client')
           states.dropStaged()
-          states.appended(batch({ ...one, baseOffset: i }), NOW)
+          states.appended(batch({ ...header, baseOffset: i }), NOW)
         })
         const again = ProducerStates.load(states.snapshot(crc32c), all.length, crc32c)
         expect([...again.producers()]).toEqual([...states.producers()])

@@ -13,8 +13,8 @@ test('after any sequence of events, leader and follower have the state that foll
   fc.assert(
     fc.property(fc.array(step, { minLength: 30, maxLength: 120 }), fc.nat(3), (steps, forgets) => {
       const run = new TwoReplicas(forgets === 0)
-      for (const one of steps) {
-        run.do(one)
+      for (const event of steps) {
+        run.do(event)
         run.compare()
       }
       for (const key of Object.keys(seen) as (keyof typeof seen)[]) seen[key] += run.seen[key]

@@ -33,7 +33,7 @@ test.each([
     fc.assert(
       fc.property(fc.array(step, { minLength: 40, maxLength: 200, size: 'max' }), fc.nat(12), (steps, epochsLeft) => {
         const scenario = new TransactionScenario(epochsLeft, raisesEpoch)
-        for (const one of steps) scenario.do(one)
+        for (const event of steps) scenario.do(event)
         scenario.end()
         for (const instance of scenario.instances) committed += instance.committed
       }),

@@ -100,12 +100,12 @@ export class TransactionScenario implements Network {
     const { fault } = this
     if (fault === 'request lost') return null
     const handle = (sender?: Instance): unknown => {
-      const others = newInstance === undefined ? [] : this.instances.filter((one) => one !== sender)
+      const others = newInstance === undefined ? [] : this.instances.filter((instance) => instance !== sender)
       // An InitProducerId without an identity fences all other instances, even if it is a delayed duplicate.
-      for (const one of others) one.mayBeFenced = true
+      for (const instance of others) instance.mayBeFenced = true
       const answer = this.verify(asked)
       if ((answer as { readonly error: ErrorCode } | null)?.error !== ErrorCode.NONE) return answer
-      for (const one of others) one.isReplaced = true
+      for (const instance of others) instance.isReplaced = true
       // Reset the flag, which a delayed duplicate of the sender's own request may have set.
       if (sender !== undefined) sender.isReplaced = false
       return answer
@@ -160,10 +160,10 @@ export class TransactionScenario implements Network {
 
   private wantMarkers(markers: TransactionMarkers, coordinatorEpoch: number): void {
     const isKnown = this.markings.some(
-      (one) =>
-        one.coordinatorEpoch === coordinatorEpoch &&
-        one.markers.producerId === markers.producerId &&
-        one.markers.producerEpoch === markers.producerEpoch,
+      (marking) =>
+        marking.coordinatorEpoch === coordinatorEpoch &&
+        marking.markers.producerId === markers.producerId &&
+        marking.markers.producerEpoch === markers.producerEpoch,
     )
     const left = markers.partitions.flatMap(({ partitions }) => partitions)
     if (!isKnown) this.markings.push({ markers, coordinatorEpoch, left })
@@ -179,7 +179,7 @@ export class TransactionScenario implements Network {
     if (index !== undefined) write()
     if (index !== undefined && this.fault === 'repeated later' && markers.raisedEpoch) this.late.push(write)
     if (left.length > 0) return
-    this.markings = this.markings.filter((one) => one !== marking)
+    this.markings = this.markings.filter((other) => other !== marking)
     const { producerId, producerEpoch, transactionalId } = markers
     if (coordinatorEpoch === this.coordinatorEpoch)
       this.verify({ kind: 'markersWritten', transactionalId, producerId, producerEpoch })

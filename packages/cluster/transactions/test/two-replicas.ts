@@ -75,14 +75,14 @@ export class TwoReplicas {
     return last === undefined ? 0 : last.baseOffset + last.lastOffsetDelta + 1
   }
 
-  do(one: Step): void {
+  do(event: Step): void {
     this.nowMs++
-    if (one.kind === 'check') this.check(...this.pick(one))
-    else if (one.kind === 'append') this.append()
-    else if (one.kind === 'truncate') this.truncate(one.at)
-    else if (one.kind === 'settle') this.settle(one.at)
-    else if (one.kind === 'restart') this.restart(one.at)
-    else if (one.kind === 'expire') this.expire()
+    if (event.kind === 'check') this.check(...this.pick(event))
+    else if (event.kind === 'append') this.append()
+    else if (event.kind === 'truncate') this.truncate(event.at)
+    else if (event.kind === 'settle') this.settle(event.at)
+    else if (event.kind === 'restart') this.restart(event.at)
+    else if (event.kind === 'expire') this.expire()
     else {
       this.model.staged = []
       this.leader.dropStaged()
@@ -104,7 +104,7 @@ export class TwoReplicas {
         [0, this.end >> 1],
       ] as const)
         assert.deepEqual(
-          states.abortedWithin(from, below).map((one) => [one.producerId, one.firstOffset, one.lastOffset]),
+          states.abortedWithin(from, below).map((txn) => [txn.producerId, txn.firstOffset, txn.lastOffset]),
           this.aborted.filter(([, firstOffset, lastOffset]) => lastOffset >= from && firstOffset < below),
         )
     }
@@ -117,11 +117,11 @@ export class TwoReplicas {
   }
 
   /** Chooses mostly expected or duplicate batches, so that many are accepted. */
-  private pick(one: Extract<Step, { kind: 'check' }>): [ProducerBatch, BatchOrigin] {
-    const { producerId, choice, size } = one
+  private pick(event: Extract<Step, { kind: 'check' }>): [ProducerBatch, BatchOrigin] {
+    const { producerId, choice, size } = event
     const before = [...this.model.log, ...this.model.staged].filter((other) => other.producerId === producerId)
     const last = before.at(-1)
-    const producerEpoch = Math.max(0, (last?.producerEpoch ?? 0) + one.epoch)
+    const producerEpoch = Math.max(0, (last?.producerEpoch ?? 0) + event.epoch)
     const fields = { producerId, producerEpoch, lastOffsetDelta: size - 1 }
     if (producerId === -1) return [batch({ ...fields, baseSequence: -1, producerEpoch: -1 }), 'client']
     if (choice === 0)
@@ -137,22 +137,22 @@ export class TwoReplicas {
     }
     if (last === undefined) return [batch({ ...fields, baseSequence: 2 ** 31 - choice }), 'client']
     const data = before.findLast(({ control }) => !control) ?? last
-    const next = one.epoch === 0 ? (data.baseSequence + data.lastOffsetDelta + 1) % 2 ** 31 : 0
+    const next = event.epoch === 0 ? (data.baseSequence + data.lastOffsetDelta + 1) % 2 ** 31 : 0
     return [batch({ ...fields, transactional, baseSequence: choice === 7 ? 5 : next }), 'client']
   }
 
   private append(): void {
-    for (const one of this.model.staged) {
+    for (const staged of this.model.staged) {
       const appended: AppendedBatch = {
-        ...one,
+        ...staged,
         baseOffset: this.end,
         maxTimestamp: 5000 + (this.nowMs % 7),
-        coordinatorEpoch: one.control ? this.nowMs % 5 : -1,
-        aborts: one.control && this.nowMs % 2 === 0,
+        coordinatorEpoch: staged.control ? this.nowMs % 5 : -1,
+        aborts: staged.control && this.nowMs % 2 === 0,
       }
-      const firstOffset = this.model.view(one.producerId)?.txnStartOffset ?? -1
+      const firstOffset = this.model.view(staged.producerId)?.txnStartOffset ?? -1
       this.model.log.push(appended)
-      if (appended.aborts && firstOffset >= 0) this.aborted.push([one.producerId, firstOffset, appended.baseOffset])
+      if (appended.aborts && firstOffset >= 0) this.aborted.push([staged.producerId, firstOffset, appended.baseOffset])
       this.leader.appended(appended, this.nowMs)
       this.follower.appended(appended, this.nowMs)
       if (this.end % 3 === 0) this.files.set(this.end, this.leader.snapshot(crc32c))
@@ -238,7 +238,7 @@ export class TwoReplicas {
     const file = end === undefined ? undefined : this.files.get(end)
     const states =
       file === undefined || end === undefined ? new ProducerStates() : ProducerStates.load(file, end, crc32c)
-    for (const one of this.model.log) if (one.baseOffset >= (end ?? 0)) states.replay(one)
+    for (const entry of this.model.log) if (entry.baseOffset >= (end ?? 0)) states.replay(entry)
     assert.deepEqual(views(states), this.model.views())
     return states
   }

@@ -88,7 +88,7 @@ export function chunkColumns(
   const identity = table.key.length > 0 ? table.key : order
   if (order.length === 0)
     throw new Error(`${name} has no primary key. Set the signal's surrogate-key to a column with unique values.`)
-  const missing = [...order, ...identity].find((one) => !columns.has(one))
+  const missing = [...order, ...identity].find((column) => !columns.has(column))
   if (missing !== undefined) throw new Error(`the connector does not capture the column ${missing} of ${name}`)
   return { order, identity }
 }

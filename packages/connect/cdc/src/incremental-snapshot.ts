@@ -173,7 +173,7 @@ export class IncrementalSnapshot {
 
   /** Skips a table, without a signal. */
   cancel(name: string): void {
-    this.removeTables((one) => one === name)
+    this.removeTables((table) => table === name)
   }
 
   /**
@@ -205,7 +205,9 @@ export class IncrementalSnapshot {
 
   /** Stores a chunk that was read after the low watermark (`ID-open`) was written. */
   fill(id: string, chunk: Chunk): void {
-    const rows = new Map(chunk.rows.map((one) => [rowIdentity(one.row, chunk.identity) ?? one.key.join('\n'), one]))
+    const rows = new Map(
+      chunk.rows.map((entry) => [rowIdentity(entry.row, chunk.identity) ?? entry.key.join('\n'), entry]),
+    )
     this.window = { id, chunk, rows, isOpen: false }
     const { until, order } = chunk
     const after = (this.state.order ?? order) === order ? this.state.after : null
@@ -293,7 +295,9 @@ export class IncrementalSnapshot {
     if (missing.length > 0)
       this.log.warn({ signal: signal.id, missing }, 'a signal names tables that the connector does not capture')
     // A signal may be replayed after a restart, so skip the tables that it has already queued.
-    const added = wanted.filter(({ name }) => !tables.some((one) => one.name === name && one.signal === signal.id))
+    const added = wanted.filter(
+      ({ name }) => !tables.some((table) => table.name === name && table.signal === signal.id),
+    )
     this.state = { ...this.state, tables: [...tables, ...added] }
     this.log.info({ signal: signal.id, tables: added.map(({ name }) => name) }, 'an incremental snapshot was requested')
   }
@@ -386,11 +390,11 @@ function parseState(offset: SourceMap): State {
     const key = offset[name]
     return typeof key === 'string' ? (JSON.parse(key) as RowKey) : null
   }
-  const tables = (JSON.parse(text) as Readonly<Record<string, string | null>>[]).map((one) => ({
-    name: one[`${TABLES}_id`] ?? '',
-    filter: one[`${TABLES}_additional_condition`] || null,
-    surrogateKey: one[`${TABLES}_surrogate_key`] || null,
-    signal: one[`${TABLES}_correlation_id`] ?? null,
+  const tables = (JSON.parse(text) as Readonly<Record<string, string | null>>[]).map((entry) => ({
+    name: entry[`${TABLES}_id`] ?? '',
+    filter: entry[`${TABLES}_additional_condition`] || null,
+    surrogateKey: entry[`${TABLES}_surrogate_key`] || null,
+    signal: entry[`${TABLES}_correlation_id`] ?? null,
   }))
   if (tables.length === 0) return IDLE
   const order = typeof offset[ORDER] === 'string' ? { order: offset[ORDER] } : {}

@@ -7,13 +7,13 @@ export type Pattern = (name: string) => boolean
 /** Parses a list of regular expressions. A comma within one is escaped as `\,`. Throws if one is invalid. */
 export function compilePattern(list: string | readonly string[]): Pattern {
   const expressions = parseRegexList(list)
-  return (name) => expressions.some((one) => one.test(name))
+  return (name) => expressions.some((regex) => regex.test(name))
 }
 
 /** The index of the first regular expression in a list that matches a name; -1 if none does. */
 export function compileMatchIndex(list: readonly string[]): (name: string) => number {
   const expressions = parseRegexList(list)
-  return (name) => expressions.findIndex((one) => one.test(name))
+  return (name) => expressions.findIndex((regex) => regex.test(name))
 }
 
 /** The status text for a setting's regular expressions that match none of the names; empty if all match. */
@@ -34,8 +34,8 @@ function splitList(list: string | readonly string[]): readonly string[] {
   const text = typeof list === 'string' ? list : list.join()
   return text
     .split(/(?<!\\),/)
-    .map((one) => one.trim().replaceAll('\\,', ','))
-    .filter((one) => one !== '')
+    .map((entry) => entry.trim().replaceAll('\\,', ','))
+    .filter((entry) => entry !== '')
 }
 
 function parseRegex(text: string): RegExp {
@@ -74,8 +74,8 @@ function adjustName(name: string, mode: Adjustment, allowed: '.' | ''): string {
   if (mode === 'none') return name
   if (mode === 'avro') return name.replace(/^(?=\d)/, '_').replaceAll(allowed === '.' ? /[^\w.]/g : /\W/g, '_')
   const invalid = allowed === '.' ? /^\d|[^A-Za-z\d.]/g : /^\d|[^A-Za-z\d]/g
-  return name.replaceAll(invalid, (one) => {
-    const code = one.charCodeAt(0).toString(16)
+  return name.replaceAll(invalid, (char) => {
+    const code = char.charCodeAt(0).toString(16)
     return `_u${code.length <= 2 ? '00' : ''}${code}`
   })
 }

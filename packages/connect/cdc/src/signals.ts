@@ -78,7 +78,7 @@ interface SnapshotData {
 }
 
 function isTextList(value: unknown): value is readonly string[] {
-  return Array.isArray(value) && value.every((one) => typeof one === 'string')
+  return Array.isArray(value) && value.every((item) => typeof item === 'string')
 }
 
 /** Parses the data of a snapshot signal. Throws with the reason if it is invalid. */
@@ -113,7 +113,7 @@ export function tablesToRead(
   const found = names.map((name) => known.filter((table) => namesTable([name], table)))
   const tables = Array.from(new Set(found.flat()), (name) => ({
     name,
-    filter: conditions.find((one) => namesTable([one['data-collection']], name))?.filter || null,
+    filter: conditions.find((condition) => namesTable([condition['data-collection']], name))?.filter || null,
     surrogateKey: value['surrogate-key'] || null,
     signal: signal.id,
   }))

@@ -6,7 +6,7 @@ export function parsed(properties: Properties): EventConfig {
   const values = Object.entries(EVENT_KEYS).map(([name, key]) => {
     const text = properties[name]
     if (text === undefined) return [name, 'default' in key ? key.default : undefined]
-    if (key.type === 'LIST') return [name, text.split(',').map((one) => one.trim())]
+    if (key.type === 'LIST') return [name, text.split(',').map((item) => item.trim())]
     return [name, key.type === 'BOOLEAN' ? text === 'true' : key.type === 'INT' ? Number(text) : text]
   })
   return Object.fromEntries(values) as EventConfig

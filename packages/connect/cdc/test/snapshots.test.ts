@@ -18,7 +18,7 @@ it.each([
 ])("rows of the tables %j get Debezium's snapshot markers", (tables, marks) => {
   const rows = new MarkedRows<string>()
   const marked = [...tables.map((table, id) => rows.next(table, { id })), rows.end(), rows.end()]
-  const found = marked.filter((one) => one !== null)
+  const found = marked.filter((entry) => entry !== null)
   expect(found.map(({ mark }) => mark)).toEqual(marks)
   expect(found.map(({ table, row }) => [table, row['id']])).toEqual(tables.map((table, id) => [table, id]))
   expect(rows.count).toBe(tables.length)

@@ -66,7 +66,7 @@ describe.skipIf(!HAS_SERVERS)('the sink for Elasticsearch', () => {
     const records = [{ n: 1 }, { n: 1 }].map((value) => record('events', null, value))
     await using sink = await run({ 'key.ignore': 'true' })
     await sink.put(records)
-    await sink.put(records.map((one, offset) => ({ ...one, offset })))
+    await sink.put(records.map((sent, offset) => ({ ...sent, offset })))
     expect(await documents('events')).toEqual({ 'events+0+0': { n: 1 }, 'events+0+1': { n: 1 } })
   })
 

@@ -161,7 +161,7 @@ function toOutcome({ action, target, id }: Change, { status, error }: Item): Out
   if (error === undefined) return STORED
   if (status === 409 && action !== 'update')
     return { kind: 'outdated', version: BigInt(/current version \[(\d+)\]/.exec(error.reason)?.[1] ?? 0) }
-  const reason = [error.reason, error.caused_by?.reason].filter((one) => one !== undefined).join(': ')
+  const reason = [error.reason, error.caused_by?.reason].filter((part) => part !== undefined).join(': ')
   const text = `document ${id} of ${target.name}: ${error.type}: ${reason}`
   if (
     status === 429 ||

@@ -72,7 +72,7 @@ export class DocumentFormat {
     if (typeof value === 'number' && !Number.isFinite(value)) return String(value)
     if (typeof value !== 'object') return value
     if (value instanceof Uint8Array) return base64(value)
-    if (Array.isArray(value)) return value.map((one) => this.json(schema?.values ?? null, one, field))
+    if (Array.isArray(value)) return value.map((element) => this.json(schema?.values ?? null, element, field))
     if (value instanceof Map) return this.mapJson(schema, [...value], field)
     if (schema?.type === 'map') return this.mapJson(schema, Object.entries(value), field)
     const names = schema?.fields ?? Object.keys(value).map((name) => ({ name, schema: null }))

@@ -105,7 +105,7 @@ export class Indices {
     }
     if (response.status !== 200) throw new Error(`The mapping of ${name} cannot be read: ${failureReason(response)}`)
     const mappings = parseMappings(response)
-    const properties = mappings.reduce<Properties>((all, one) => mergeProperties(all, one.properties ?? {}), {})
+    const properties = mappings.reduce<Properties>((all, mapping) => mergeProperties(all, mapping.properties ?? {}), {})
     const notes = mappings.map(({ _meta = {} }) => _meta)
     const before = this.known.get(name)
     const isSame = before !== undefined && isDeepStrictEqual(before.properties, properties)
@@ -148,5 +148,7 @@ export class Indices {
 }
 
 function parseMappings({ body }: SearchResponse): readonly IndexMapping[] {
-  return Object.values(body as Readonly<Record<string, { readonly mappings: IndexMapping }>>).map((one) => one.mappings)
+  return Object.values(body as Readonly<Record<string, { readonly mappings: IndexMapping }>>).map(
+    (index) => index.mappings,
+  )
 }

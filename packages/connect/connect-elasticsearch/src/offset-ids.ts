@@ -82,7 +82,7 @@ export class OffsetIds {
 
   private async firstId(target: Target, topic: string, own: string): Promise<string> {
     const key = `${target.name}/${topic}`
-    const noted = this.indices.metaOf(target).map((one) => parseTopicIds(one)[topic])
+    const noted = this.indices.metaOf(target).map((meta) => parseTopicIds(meta)[topic])
     const first = noted.find((id) => typeof id === 'string') ?? this.firstIds.get(key) ?? own
     this.firstIds.set(key, first)
     // Write the entry again if an index lacks it. After a data stream rolls over, its new index has no entry, and the
@@ -98,5 +98,5 @@ function parseTopicIds(note: IndexMeta[number]): Readonly<Record<string, string>
 }
 
 function collectTopicIds(notes: IndexMeta): Readonly<Record<string, string>> {
-  return Object.fromEntries(notes.flatMap((one) => Object.entries(parseTopicIds(one))))
+  return Object.fromEntries(notes.flatMap((meta) => Object.entries(parseTopicIds(meta))))
 }

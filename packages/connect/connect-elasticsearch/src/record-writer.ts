@@ -92,7 +92,7 @@ export class RecordWriter {
     const paths = changes.filter(({ id }) => id !== null).map(documentPath)
     const maxRequests = new Set(paths).size < paths.length ? 1 : this.context.config['max.in.flight.requests']
     const outcomes = await this.bulk.write(changes, maxRequests)
-    if (changes.some((one) => one.version?.from === 'offsets' && outcomes.get(one)?.kind === 'outdated'))
+    if (changes.some((change) => change.version?.from === 'offsets' && outcomes.get(change)?.kind === 'outdated'))
       this.versions.invalidateTopics()
     const waiting = new Set<string>()
     let busy: Error | null = null
@@ -151,9 +151,9 @@ export class RecordWriter {
         continue
       }
       // Fields can be read only when the earlier changes are in the index.
-      const mustWait = paths.some((one) => waiting.has(one) || (needsFields(change) && lastIndex.has(one)))
+      const mustWait = paths.some((docPath) => waiting.has(docPath) || (needsFields(change) && lastIndex.has(docPath)))
       // The old document of a key change must stay until the new one is stored.
-      if (mustWait || change.origins !== undefined) for (const one of paths) waiting.add(one)
+      if (mustWait || change.origins !== undefined) for (const docPath of paths) waiting.add(docPath)
       if (mustWait) continue
       if (change.id !== null) lastIndex.set(path, changes.length)
       changes.push(change)

@@ -161,6 +161,6 @@ export class Versions {
  * entry.
  */
 function allAgree(notes: IndexMeta, versions: string | null): boolean {
-  const found = notes.flatMap((one) => one[VERSIONS] ?? [])
-  return found.length === 0 ? versions === null : found.every((one) => one === versions)
+  const found = notes.flatMap((meta) => meta[VERSIONS] ?? [])
+  return found.length === 0 ? versions === null : found.every((entry) => entry === versions)
 }

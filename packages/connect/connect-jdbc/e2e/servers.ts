@@ -47,8 +47,8 @@ export function useServer(name: Name, ...statements: readonly string[]): ServerD
     'copies the bits %s from the source to the sink',
     async (bits) => {
       const table = `bits_${bits}`
-      for (const one of [table, `copy_${table}`])
-        await database.query(`CREATE TABLE ${one} (flags BIT(${bits.length}))`)
+      for (const tableName of [table, `copy_${table}`])
+        await database.query(`CREATE TABLE ${tableName} (flags BIT(${bits.length}))`)
       await database.query(`INSERT INTO ${table} VALUES (b'${bits}')`)
       const url = { 'connection.url': database.url }
       await using source = await runSource(jdbcSource, {

@@ -115,7 +115,7 @@ export class MySqlTask implements SourceTask<MySqlConfig> {
 
   private async connect(): Promise<Database> {
     const database = await Database.connect(this.context.config, this.context.properties)
-    for (const one of this.open) if (one.isClosed) this.open.delete(one)
+    for (const opened of this.open) if (opened.isClosed) this.open.delete(opened)
     this.open.add(database)
     if (this.context.signal.aborted) this.close()
     return database

@@ -5,9 +5,9 @@ import type { BinlogEvent, EventData } from '../src/binlog/events.ts'
 
 /** Builds MariaDB events. A number becomes a rows event of that many bytes, and a string becomes a statement. */
 function log(...all: readonly (number | string)[]): readonly BinlogEvent[] {
-  return all.map((one, at) => {
+  return all.map((item, at) => {
     const header = { timestamp: 5, type: 2, serverId: 1, size: 10, end: 110 + at * 10 }
-    return { header, data: typeof one === 'number' ? rows(one) : statement(one) }
+    return { header, data: typeof item === 'number' ? rows(item) : statement(item) }
   })
 }
 

@@ -160,7 +160,7 @@ describe('a table that is altered', () => {
 
   it('has new defaults', () => {
     const after = altered(before, "ALTER TABLE t ALTER b SET DEFAULT 5, ALTER COLUMN a SET DEFAULT 'x'")
-    expect(after?.columns.map((one) => one.default)).toEqual([null, 'x', '5'])
+    expect(after?.columns.map((altered) => altered.default)).toEqual([null, 'x', '5'])
   })
 
   it.each([

@@ -18,8 +18,8 @@ const at = (pos: number) => ({ file: 'binlog.000001', pos, gtids: null })
 const PATH: Path = ['test', 't']
 
 function shape(labels: string, ...more: readonly string[]): TableShape {
-  const columns = [`feeling enum(${labels})`, ...more].map((one) => {
-    const [name = '', type = ''] = one.split(' ')
+  const columns = [`feeling enum(${labels})`, ...more].map((definition) => {
+    const [name = '', type = ''] = definition.split(' ')
     return { name, type, charset: type.startsWith('enum') ? 'utf8mb4' : null, isOptional: true, default: null }
   })
   return { columns, key: [] }

@@ -137,7 +137,7 @@ it.skipIf(!HAS_SERVERS)(
     const open = new Set<Socket>()
     const proxy = createServer((socket) => {
       const upstream = connect(Number(PORT), HOST)
-      for (const one of [socket, upstream]) open.add(one.on('error', () => undefined))
+      for (const side of [socket, upstream]) open.add(side.on('error', () => undefined))
       socket.pipe(upstream).pipe(socket)
     }).listen(0, '127.0.0.1')
     await once(proxy, 'listening')
@@ -199,8 +199,8 @@ describe.skipIf(!HAS_SERVERS)('a record', () => {
     await commitUntil(run, () => run.offsets.length > 0)
     await database.sql.query("INSERT INTO t VALUES (1, 'sad')")
     await run.take(1)
-    for (const one of ["ALTER TYPE mood ADD VALUE 'ok'", "INSERT INTO t VALUES (2, 'ok')"])
-      await database.sql.query(one)
+    for (const statement of ["ALTER TYPE mood ADD VALUE 'ok'", "INSERT INTO t VALUES (2, 'ok')"])
+      await database.sql.query(statement)
     expect(JSON.stringify((await run.take(1))[0]?.value.schema)).toContain('"allowed":"sad,ok"')
   })
 

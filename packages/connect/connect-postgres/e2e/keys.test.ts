@@ -34,7 +34,7 @@ describe.skipIf(!HAS_SERVERS)('a deletion keeps its key although the table has c
     await first.take(1)
     await first.commit()
     await first.stop()
-    for (const one of statements.split(';')) await sql.query(one)
+    for (const statement of statements.split(';')) await sql.query(statement)
     await using second = await read({}, { offsets: first.offsets })
     const [deletion] = await second.take(1)
     expect(deletion?.key?.value).toEqual({ id: 1 })
@@ -50,10 +50,10 @@ it.skipIf(!HAS_SERVERS)('changes have the new key from the moment that it is the
   await commitUntil(first, () => first.reports.statuses.at(-1)?.startsWith('reading changes') === true)
   await first.stop()
   expect(Object.keys(JSON.parse(String(first.offsets[0]?.sourceOffset['table_keys'])) as object)).toHaveLength(2)
-  for (const one of `INSERT INTO t VALUES (1, 7); ${NEW_KEY}; INSERT INTO t VALUES (1, 8);
+  for (const statement of `INSERT INTO t VALUES (1, 7); ${NEW_KEY}; INSERT INTO t VALUES (1, 8);
     BEGIN; INSERT INTO t VALUES (2, 9); ALTER TABLE t DROP CONSTRAINT t_pkey, ADD PRIMARY KEY (id, number);
     INSERT INTO t VALUES (2, 10); COMMIT; DROP TABLE gone`.split(';'))
-    await sql.query(one)
+    await sql.query(statement)
   await using second = await read({}, { offsets: first.offsets })
   const keys = (await second.take(4)).map(({ key }) => key?.value)
   expect([keys[0], keys[3]]).toEqual([{ id: 1 }, { id: 2, number: 10 }])

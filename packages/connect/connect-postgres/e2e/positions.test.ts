@@ -182,7 +182,7 @@ it.skipIf(!HAS_SERVERS)(
     await sql.query("SELECT pg_create_logical_replication_slot($1, 'pgoutput')", [slot])
     expect(await outcome()).toContain('it was recreated, or another client has consumed it')
     const with_ = (more: object): typeof offsets =>
-      offsets.map((one) => ({ ...one, sourceOffset: { ...one.sourceOffset, ...more } }))
+      offsets.map((entry) => ({ ...entry, sourceOffset: { ...entry.sourceOffset, ...more } }))
     expect(await outcome(with_({ lsn_commit: 2 ** 50 }))).toContain('before the offset')
     expect(await outcome(with_({ system_id: '1' }))).toContain('the offset is from the database system 1')
     await using again = await read({ 'snapshot.mode': 'when_needed' }, { offsets })
@@ -321,7 +321,10 @@ it.skipIf(!HAS_SERVERS)(
     await own.start()
     const sql = await connectTo(own, properties['database.dbname'])
     // A restarted standby accepts connections before it has replayed all the WAL that it had already sent.
-    const ahead = first.offsets.map((one) => ({ ...one, sourceOffset: { ...one.sourceOffset, lsn_commit: 2 ** 40 } }))
+    const ahead = first.offsets.map((entry) => ({
+      ...entry,
+      sourceOffset: { ...entry.sourceOffset, lsn_commit: 2 ** 40 },
+    }))
     const waiting = await read({}, { offsets: ahead })
     await expect.poll(() => waiting.reports.statuses[0]).toContain('has not reached the offset')
     await waiting.stop()
@@ -337,9 +340,9 @@ it.skipIf(!HAS_SERVERS)(
     await next.stop()
     const { rows: now } = await sql.query<{ end: string }>("SELECT pg_current_wal_lsn() - '0/0'::pg_lsn AS end")
     await sql.end()
-    const offsets = first.offsets.map((one) => ({
-      ...one,
-      sourceOffset: { ...one.sourceOffset, lsn_commit: Number(now[0]?.end) },
+    const offsets = first.offsets.map((entry) => ({
+      ...entry,
+      sourceOffset: { ...entry.sourceOffset, lsn_commit: Number(now[0]?.end) },
     }))
     const third = await read({}, { offsets })
     await expect(third.take(1)).rejects.toThrow('the database was restored to a time before the offset')

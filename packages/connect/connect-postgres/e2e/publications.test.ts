@@ -165,7 +165,7 @@ describe.skipIf(!HAS_SERVERS)('a table that is created later', () => {
     await sql.query(COPY)
     await sql.query('DELETE FROM t WHERE id = 1')
     await using second = await read({ 'skipped.operations': 'none' }, { offsets: first.offsets })
-    expect((await second.take(3)).map((one) => [changeOf(one)[0], ...idsOf([one])])).toEqual([
+    expect((await second.take(3)).map((record) => [changeOf(record)[0], ...idsOf([record])])).toEqual([
       ['t', undefined],
       ['r', 2],
       ['r', 3],
@@ -245,7 +245,7 @@ describe.skipIf(!HAS_SERVERS)('a table that is created later', () => {
     })()
     const rows = await run.take(1).finally(() => done.abort())
     await writing
-    await Promise.all(programs.map((one) => one.end()))
+    await Promise.all(programs.map((program) => program.end()))
     expect(rows.map(changeOf)).toEqual([['r', { id: 1 }]])
   })
 
@@ -349,7 +349,8 @@ describe.skipIf(!HAS_SERVERS)('a recreated publication lacks the earlier changes
     await commitUntil(first, isReading(first))
     await first.stop()
     const { offsets } = first
-    for (const one of ['DROP PUBLICATION dbz_publication', 'INSERT INTO t VALUES (1)', creation]) await sql.query(one)
+    for (const statement of ['DROP PUBLICATION dbz_publication', 'INSERT INTO t VALUES (1)', creation])
+      await sql.query(statement)
     const reason = creation === '' ? 'the publication dbz_publication was created at' : 'pg_drop_replication_slot'
     for (const _ of [1, 2]) {
       const failing = await read({}, { offsets })

@@ -53,7 +53,7 @@ async function committed(run: SinkRun, offset: number): Promise<void> {
   const seen = new Map<number, number>()
   await expect
     .poll(async () => {
-      for (const one of await run.flush()) seen.set(one.partition, one.offset)
+      for (const flushed of await run.flush()) seen.set(flushed.partition, flushed.offset)
       return [...seen.values()]
     })
     .toContain(offset)

@@ -50,7 +50,7 @@ it('keeps the objects of an earlier topic when the sink has no credentials at it
     await run.put(records).catch(() => undefined)
     haveCredentials(true)
   }
-  expect(server.keys.map((one) => server.text(one)).toSorted()).toEqual(['"new"\n', '"old"\n'])
+  expect(server.keys.map((key) => server.text(key)).toSorted()).toEqual(['"new"\n', '"old"\n'])
 })
 
 it('keeps the objects of an earlier topic when STS denies the role at first, and closes its connections', async () => {
@@ -68,6 +68,6 @@ it('keeps the objects of an earlier topic when STS denies the role at first, and
     await run.put([{ topic: 'orders', value: { schema: null, value: 'new' } }]).catch(() => undefined)
     sts.isDenying = false
   }
-  expect(server.keys.map((one) => server.text(one)).toSorted()).toEqual(['"new"\n', '"old"\n'])
+  expect(server.keys.map((key) => server.text(key)).toSorted()).toEqual(['"new"\n', '"old"\n'])
   await expect.poll(() => sts.connections()).toBe(0)
 })

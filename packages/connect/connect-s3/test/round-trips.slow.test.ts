@@ -94,10 +94,10 @@ it.each(seeds(2).flatMap((seed) => ['AvroFormat', 'JsonFormat'].map((format) => 
     })
     const form = (data: Data): unknown =>
       data.value === null ? null : (format === 'JsonFormat' ? asJson : comparable)(data)
-    expect(restored.map((one) => [one.key!, one.value].map(form))).toEqual(
-      records.map((one) => [one.key, one.value].map(form)),
+    expect(restored.map((record) => [record.key!, record.value].map(form))).toEqual(
+      records.map((record) => [record.key, record.value].map(form)),
     )
-    expect(restored.filter((one) => one.value.schema?.optional === true)).toEqual([])
+    expect(restored.filter((record) => record.value.schema?.optional === true)).toEqual([])
   },
 )
 
@@ -182,7 +182,7 @@ it(`restores the keys, values and headers of a topic byte for byte: seed ${SEED}
       ({ key, value, headers }) => [
         hex(key),
         hex(value),
-        headers.filter((one) => one.key !== COPIED_FROM).map((one) => [one.key, hex(one.value)]),
+        headers.filter((header) => header.key !== COPIED_FROM).map((header) => [header.key, hex(header.value)]),
       ],
     )
     expect(all.slice(records.length)).toEqual(all.slice(0, records.length))

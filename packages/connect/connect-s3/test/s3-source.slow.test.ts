@@ -107,7 +107,7 @@ describe('the S3 source', () => {
     const read = await run.take(3)
     expect(values(read)).toEqual([{ id: 0 }, { id: 1 }, { id: 2 }])
     expect(read.map(({ key }) => String(key?.value))).toEqual(['key 0', 'key 1', 'key 2'])
-    expect(read.map((one) => one.headers?.map(({ key, value }) => [key, value]))).toEqual([
+    expect(read.map((record) => record.headers?.map(({ key, value }) => [key, value]))).toEqual([
       [],
       [
         ['a', 'one'],
@@ -278,7 +278,7 @@ describe('the S3 source', () => {
     await using run = await runSource(s3Source, generic('.*'))
     const records = await run.take(1)
     expect(values(records)).toEqual([{ state: 'PAID', extra: '{"a":1}', count: 4_000_000_000 }])
-    expect(records[0]?.value.schema?.fields?.map((one) => one.schema.type)).toEqual(['string', 'string', 'int64'])
+    expect(records[0]?.value.schema?.fields?.map((field) => field.schema.type)).toEqual(['string', 'string', 'int64'])
   })
 
   it('reads the legacy list layouts of older Parquet writers', async () => {

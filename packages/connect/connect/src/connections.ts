@@ -118,7 +118,7 @@ export class Connections {
     const overridden = (role: ClientRole) => overriddenLogin(this.logins[role], properties, `${role}.override.`)
     const own = await overridden(main)
     const logins = { ...this.logins, ...(own !== null && { [main]: own }) }
-    for (const role of CLIENT_ROLES.filter((one) => one !== main))
+    for (const role of CLIENT_ROLES.filter((other) => other !== main))
       logins[role] = (await overridden(role)) ?? (own !== null && logins[role] === this.worker ? own : logins[role])
     return logins
   }

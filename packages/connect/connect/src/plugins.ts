@@ -35,7 +35,7 @@ export class Plugins {
    * memory.
    */
   async find(name: string): Promise<Connector | null> {
-    const isNamed = (one: Connector): boolean => connectorNames(one).includes(name)
+    const isNamed = (candidate: Connector): boolean => connectorNames(candidate).includes(name)
     const own = this.own.find(isNamed)
     if (own !== undefined) return own
     for (const specifier of [...this.paths.map(toSpecifier), ...sortByLikelihood(this.packages(), name)]) {
@@ -143,6 +143,6 @@ function listPackages(directory: string): readonly string[] {
   if (!existsSync(directory)) return []
   return readdirSync(directory).flatMap((name) => {
     if (!name.startsWith('@')) return [name]
-    return readdirSync(join(directory, name)).map((one) => `${name}/${one}`)
+    return readdirSync(join(directory, name)).map((child) => `${name}/${child}`)
   })
 }

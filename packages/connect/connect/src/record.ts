@@ -132,7 +132,7 @@ export function placeholderTest(text: string): (value: unknown) => boolean {
     if (value instanceof Map) return value.size === 1 && value.has(text)
     if (!Array.isArray(value)) return Object.values(value).some(isMarker)
     if (value.length === 1) return isPlaceholder(value[0])
-    if (value.length === bits.length) return value.every((one, at) => one === bits[at])
-    return value.length === bytes.length && value.every((one, at) => Number(one) === bytes[at])
+    if (value.length === bits.length) return value.every((bit, at) => bit === bits[at])
+    return value.length === bytes.length && value.every((byte, at) => Number(byte) === bytes[at])
   }
 }

@@ -97,7 +97,7 @@ class Pipeline implements AsyncDisposable {
     header[5] = 2 * value.length
     await using producer = cluster.client.producer()
     const values = [Buffer.concat([header, Buffer.from(value)]), `poison ${value}`]
-    await producer.sendAll(values.map((one) => ({ topic: `in${this.id}`, value: one })))
+    await producer.sendAll(values.map((payload) => ({ topic: `in${this.id}`, value: payload })))
   }
 
   async expectComplete(): Promise<void> {
@@ -108,7 +108,7 @@ class Pipeline implements AsyncDisposable {
     }
     await poll(() => this.stored).toEqual(new Set(all))
     await poll(() => read(`out${this.id}`, 6)).toEqual(new Set(all))
-    await poll(() => read(`dead${this.id}`, 0)).toEqual(new Set(all.map((one) => `poison ${one}`)))
+    await poll(() => read(`dead${this.id}`, 0)).toEqual(new Set(all.map((number) => `poison ${number}`)))
     for (const name of ['source', 'sink'])
       await poll(() => statesOf(this.worker as Worker, name + this.id)).toEqual(['RUNNING', 'RUNNING'])
   }
@@ -194,7 +194,7 @@ const CASES = SETUPS.flatMap((setup) =>
 })
 
 describe.concurrent('a missing ACL is reported with the command to grant it, and no record is skipped', () => {
-  it.for(CASES.map((one, at) => ({ ...one, id: `${at}x` })))(
+  it.for(CASES.map((testCase, at) => ({ ...testCase, id: `${at}x` })))(
     '$setup: $principal, $operation on the $resourceType $resourceName',
     async ({ setup, index, id }) => {
       await using pipeline = new Pipeline(setup, id)

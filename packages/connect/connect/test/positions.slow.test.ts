@@ -205,7 +205,7 @@ it('leaves the position to the next task when the group has excluded the worker'
     errors: { toleratesAll: false },
     offsets: {
       toRecords: (_: string, positions: unknown) => positions,
-      topic: { write: async (one: unknown) => void committed.push(one) },
+      topic: { write: async (records: unknown) => void committed.push(records) },
     },
     budget: { acquire: async () => undefined, release: () => undefined },
     signal: stopController.signal,

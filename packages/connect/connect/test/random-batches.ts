@@ -26,7 +26,7 @@ export async function putInRandomBatches(
   const commit = (offsets: readonly SinkOffset[]): void => {
     for (const { topic, partition, offset } of offsets)
       uncommitted = uncommitted.filter(
-        (one) => one.topic !== topic || one.partition !== partition || one.offset >= offset,
+        (record) => record.topic !== topic || record.partition !== partition || record.offset >= offset,
       )
   }
   // Loop until everything is committed, because even a task that stops cleanly may leave records to its successor.

@@ -87,7 +87,7 @@ function comparable(answer: unknown): unknown {
     if (OWN_FIELDS.includes(key)) return undefined
     if (!Array.isArray(value)) return value
     // Sort lists of names, because Kafka Connect returns them in no particular order.
-    return value.every((one) => typeof one === 'string') ? value.toSorted() : value.filter((one) => !isStart(one))
+    return value.every((item) => typeof item === 'string') ? value.toSorted() : value.filter((item) => !isStart(item))
   })
   return JSON.parse(text) as unknown
 }

@@ -26,5 +26,5 @@ test('at most 12 MiB are kept for reuse', () => {
   const allocateAll = (): Uint8Array[] => Array.from({ length: 20 }, () => allocate(1 << 20))
   const earlier = allocateAll()
   for (const message of earlier) recycle(message)
-  expect(allocateAll().filter(({ buffer }) => earlier.some((one) => one.buffer === buffer)).length).toBe(12)
+  expect(allocateAll().filter(({ buffer }) => earlier.some((message) => message.buffer === buffer)).length).toBe(12)
 })

@@ -99,9 +99,11 @@ function checkMac(mac: DerValue, content: Buffer, password: string): void {
   const old = { salt: readOctets(salt), iterations: rounds === undefined ? 1 : readInteger(rounds) }
   // An empty password may also mean no password, so try both.
   const passwords = password === '' ? ['', null] : [password]
-  const isValid = passwords.some((one) => {
+  const isValid = passwords.some((candidate) => {
     const expected =
-      id === PBMAC1 ? pbmac1(parameters, content, one ?? '') : pkcs12Mac(id, content, { ...old, password: one })
+      id === PBMAC1
+        ? pbmac1(parameters, content, candidate ?? '')
+        : pkcs12Mac(id, content, { ...old, password: candidate })
     return expected.length === right.length && timingSafeEqual(expected, right)
   })
   if (!isValid) throw new RangeError('the password is wrong')

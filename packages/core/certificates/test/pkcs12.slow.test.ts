@@ -43,8 +43,8 @@ function inParts(value: DerValue): Buffer {
   const isBytes = value.tag === TAG.octetString || value.tag === 0x80
   if (isBytes) {
     const half = value.content.length >> 1
-    const parts = [value.content.subarray(0, half), value.content.subarray(half)].map((one) =>
-      der(TAG.octetString, one),
+    const parts = [value.content.subarray(0, half), value.content.subarray(half)].map((piece) =>
+      der(TAG.octetString, piece),
     )
     return Buffer.concat([Buffer.of(value.tag | 0x20, 0x80), ...parts, end])
   }

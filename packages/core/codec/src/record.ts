@@ -41,9 +41,9 @@ export type DecodedRecord<S> =
 /** Collects the record types of a log. Throws `BrokenInvariant` if two have the same number. */
 export function recordRegistry<const S extends RecordSchema<unknown>>(schemas: readonly S[]): RecordRegistry<S> {
   const types = new Map<number, S>()
-  for (const one of schemas) {
-    assert(!types.has(one.type), `record type ${one.type} is used twice`)
-    types.set(one.type, one)
+  for (const recordSchema of schemas) {
+    assert(!types.has(recordSchema.type), `record type ${recordSchema.type} is used twice`)
+    types.set(recordSchema.type, recordSchema)
   }
   return { schemas, byType: (type) => types.get(type) }
 }

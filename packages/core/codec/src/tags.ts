@@ -77,7 +77,7 @@ function readTags(reader: Reader, known: readonly TaggedField[], into: Record<st
     if (tag <= last) throw new DecodeError(`tag ${tag} follows tag ${last}`)
     last = tag
     const size = reader.uvarint()
-    const field = known.find((one) => one.tag === tag)
+    const field = known.find((candidate) => candidate.tag === tag)
     if (field === undefined) reader.skip(size)
     else readTag(reader, field, size, into)
   }

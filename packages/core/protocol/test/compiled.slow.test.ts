@@ -45,8 +45,8 @@ function compare(schema: Schema<unknown>, version: number): void {
     const bytes = encodeToBytes(schema, version, value)
     const at = position % Math.max(1, bytes.length)
     const damaged = bytes.map((old, index) => (index === at ? byte : old))
-    for (const one of [value, spoiled(value, picks)]) same((codec) => encodeToBytes(codec, version, one))
-    for (const one of [bytes, bytes.subarray(0, at), damaged]) same((codec) => decode(codec, version, one))
+    for (const input of [value, spoiled(value, picks)]) same((codec) => encodeToBytes(codec, version, input))
+    for (const input of [bytes, bytes.subarray(0, at), damaged]) same((codec) => decode(codec, version, input))
   })
   fc.assert(property, { seed: SEED + version, numRuns: 3 * inject('depth') })
 }

@@ -111,7 +111,10 @@ function kafkaDefault(field: KafkaField, inner: readonly KafkaField[] | undefine
   if (field.type.startsWith('[]')) return field.default === 'null' ? null : []
   if (inner !== undefined)
     return Object.fromEntries(
-      inner.map((one) => [one.name.charAt(0).toLowerCase() + one.name.slice(1), kafkaDefault(one, one.fields)]),
+      inner.map((child) => [
+        child.name.charAt(0).toLowerCase() + child.name.slice(1),
+        kafkaDefault(child, child.fields),
+      ]),
     )
   // The default of a nullable string is null here, but the empty string in Kafka's Java code.
   if (field.type === 'string')
@@ -174,7 +177,7 @@ function expected(message: Message<unknown>): { head: unknown; lines: Line[] } {
   const versions = Array.from({ length: max - min + 1 }, (_, i) => min + i)
   expect(within(versions, range(kafka.validVersions))).toEqual(versions)
   const [flexible] = range(kafka.flexibleVersions)
-  const structs = new Map((kafka.commonStructs ?? []).map((one) => [one.name, one.fields]))
+  const structs = new Map((kafka.commonStructs ?? []).map((common) => [common.name, common.fields]))
   const head = { key: kafka.apiKey, flexible: kafka.flexibleVersions === 'none' ? null : flexible }
   return { head, lines: kafkaLines(kafka.fields, { message: message.name, versions, structs }, message.name) }
 }

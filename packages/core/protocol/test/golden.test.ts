@@ -35,10 +35,12 @@ function framed(frame: Uint8Array): string {
 describe('recorded frames of other clients and brokers decode, and encode to the same bytes', () => {
   for (const api of APIS)
     test(`of ${api.name}`, () => {
-      const frames = served.filter((one) => one.api === api)
+      const frames = served.filter((golden) => golden.api === api)
       expect(frames.length).toBeGreaterThan(0)
-      for (const one of frames)
-        expect(hex(again(one)), `version ${one.version} ${one.direction} of ${one.client}`).toBe(framed(one.frame))
+      for (const golden of frames)
+        expect(hex(again(golden)), `version ${golden.version} ${golden.direction} of ${golden.client}`).toBe(
+          framed(golden.frame),
+        )
     })
 
   test('they cover every version in both directions, except two requests that no client sends any more', () => {

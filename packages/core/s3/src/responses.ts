@@ -177,6 +177,6 @@ function prefixProblem(keys: readonly (string | undefined)[], prefix: string): s
  * leading slash.
  */
 export function stripPrefix(prefix: string, key: string): string | null {
-  const start = [prefix, prefix.replace(/^\/+/, '')].find((one) => key.startsWith(one))
+  const start = [prefix, prefix.replace(/^\/+/, '')].find((candidate) => key.startsWith(candidate))
   return start === undefined ? null : key.slice(start.length)
 }

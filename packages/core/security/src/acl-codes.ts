@@ -73,7 +73,7 @@ function operation(number: number): Operation | null {
 }
 
 function decodeCode<T extends number>(numbers: readonly T[], number: number, what: string): T {
-  const found = numbers.find((one) => one === number)
+  const found = numbers.find((code) => code === number)
   if (found === undefined) throw new UnknownCodeError(`unknown ${what} ${number}`)
   return found
 }

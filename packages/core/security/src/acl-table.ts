@@ -31,7 +31,7 @@ export class AclTable implements Acls {
 
   has(acl: Acl): boolean {
     const listed = this.types.get(acl.resourceType)?.[acl.pattern].get(acl.resourceName) ?? NONE
-    return listed.some((one) => isSame(one, acl))
+    return listed.some((existing) => isSame(existing, acl))
   }
 
   *[Symbol.iterator](): Iterator<Acl> {
@@ -71,7 +71,7 @@ export class AclTable implements Acls {
     if (!this.has(acl)) return
     const index = this.indexOfType(acl.resourceType)
     const listed = index[acl.pattern].get(acl.resourceName) ?? NONE
-    const rest = listed.filter((one) => !isSame(one, acl))
+    const rest = listed.filter((existing) => !isSame(existing, acl))
     if (rest.length > 0) index[acl.pattern].set(acl.resourceName, rest)
     else {
       index[acl.pattern].delete(acl.resourceName)

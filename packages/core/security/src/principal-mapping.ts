@@ -61,7 +61,7 @@ function parseRule(pattern: string, replacement: string, letters: string): Rule 
 function expandReplacement(replacement: string, found: readonly unknown[]): string {
   const groups = found.slice(
     0,
-    found.findIndex((one, at) => at > 0 && typeof one === 'number'),
+    found.findIndex((value, at) => at > 0 && typeof value === 'number'),
   )
   return replacement.replaceAll(/\\(.)|\$(\d)/gs, (all, literal: string | undefined, group: string | undefined) => {
     if (literal !== undefined) return literal

@@ -22,7 +22,7 @@ export function createAuthorizer(properties: Properties, acls: Acls): Authorizer
   if (name === '') return null
   if (!AUTHORIZER_CLASSES.includes(name)) throw new Error(`authorizer.class.name: unknown class ${name}`)
   return new StandardAuthorizer(acls, {
-    superUsers: (properties.get('super.users') ?? '').split(';').map((one) => one.trim()),
+    superUsers: (properties.get('super.users') ?? '').split(';').map((user) => user.trim()),
     allowWithoutAcls: properties.get('allow.everyone.if.no.acl.found')?.trim().toLowerCase() === 'true',
   })
 }
@@ -50,7 +50,7 @@ const DECISION_BYTES = 100
 const CALLER_BYTES = 1000
 
 function bits(...operations: readonly Operation[]): number {
-  return operations.reduce((all, one) => all | (1 << one), 0)
+  return operations.reduce((all, operation) => all | (1 << operation), 0)
 }
 
 /** The cached decisions for a principal and host since the ACLs last changed. */

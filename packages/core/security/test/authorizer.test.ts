@@ -32,7 +32,7 @@ function rule(text: string): Acl {
 
 function tableOf(rules: readonly string[]): AclTable {
   const table = new AclTable()
-  for (const one of rules) table.add(rule(one))
+  for (const text of rules) table.add(rule(text))
   return table
 }
 
@@ -187,9 +187,9 @@ describe('the decision cache', () => {
     const authorizer = create()
     const callers = Array.from({ length: 100 }, (_, at) => caller(`user-${at}`))
     const names = Array.from({ length: 5_000 }, (_, at) => `a${'b'.repeat(200)}${at}`)
-    for (const one of callers) for (const name of names) authorizer.isAllowed(one, READ, TOPIC, name)
+    for (const client of callers) for (const name of names) authorizer.isAllowed(client, READ, TOPIC, name)
     expect(authorizer.keptBytes).toBeLessThanOrEqual(32 * MIB)
-    for (const one of callers) expect(authorizer.isAllowed(one, READ, TOPIC, 'a')).toBe(true)
+    for (const client of callers) expect(authorizer.isAllowed(client, READ, TOPIC, 'a')).toBe(true)
   })
 
   test('frees the entries of departed callers when the ACLs change', () => {

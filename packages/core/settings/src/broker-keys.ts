@@ -30,7 +30,7 @@ const authorizer: ValueRule = {
 const principals: ValueRule = {
   type: 'string',
   problem: (value) =>
-    value.split(';').every((one) => one.trim() === '' || /^\s*[^:\s]+:./.test(one))
+    value.split(';').every((principal) => principal.trim() === '' || /^\s*[^:\s]+:./.test(principal))
       ? null
       : 'must be a list of principals such as User:admin, separated by semicolons',
 }

@@ -65,8 +65,8 @@ export function isMeantForSecurity(name: string): boolean {
  */
 export function nearestBrokerKey(name: string, listeners: readonly string[] = [], maxDistance?: number): string | null {
   const others = function* (names: readonly string[]): Iterable<string> {
-    for (const one of [...BROKER_KEYS.keys(), ...OTHER_KEYS, ...names.flatMap(keysOfListener)])
-      if (one !== name) yield one
+    for (const key of [...BROKER_KEYS.keys(), ...OTHER_KEYS, ...names.flatMap(keysOfListener)])
+      if (key !== name) yield key
   }
   const [, typed] = /^listener\.name\.([^.]+)\./.exec(name) ?? []
   const nearest = nearestName(name, others(listeners), maxDistance)

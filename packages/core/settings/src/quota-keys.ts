@@ -8,17 +8,19 @@ const ADDRESS_COUNT = /^.+:\s*\d{1,9}$/
 const addressCounts: ValueRule = {
   type: 'string',
   problem: (text) =>
-    parseList(text).every((one) => ADDRESS_COUNT.test(one)) ? null : 'must be a list such as 10.0.0.1:100,10.0.0.2:0',
+    parseList(text).every((entry) => ADDRESS_COUNT.test(entry))
+      ? null
+      : 'must be a list such as 10.0.0.1:100,10.0.0.2:0',
 }
 
 /** Reads `max.connections.per.ip.overrides`, normalizing the addresses. Invalid entries are skipped. */
 export function parseAddressCounts(text: string): ReadonlyMap<string, number> {
-  const valid = parseList(text).filter((one) => ADDRESS_COUNT.test(one))
+  const valid = parseList(text).filter((entry) => ADDRESS_COUNT.test(entry))
   return new Map(
-    valid.map((one) => {
-      const colon = one.lastIndexOf(':')
-      const address = canonicalAddress(one.slice(0, colon).trim())
-      return [address === 'localhost' ? '127.0.0.1' : address, Number(one.slice(colon + 1))]
+    valid.map((entry) => {
+      const colon = entry.lastIndexOf(':')
+      const address = canonicalAddress(entry.slice(0, colon).trim())
+      return [address === 'localhost' ? '127.0.0.1' : address, Number(entry.slice(colon + 1))]
     }),
   )
 }

@@ -152,5 +152,5 @@ describe('combinations of broker settings that Kafka refuses', () => {
 })
 
 function propertiesOf(settings: string): ReadonlyMap<string, string> {
-  return new Map(settings.split(' ').map((one) => one.split('=') as [string, string]))
+  return new Map(settings.split(' ').map((pair) => pair.split('=') as [string, string]))
 }

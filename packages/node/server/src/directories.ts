@@ -65,7 +65,7 @@ const PROCESS_ERRORS: ReadonlySet<IoErrorCode> = new Set<IoErrorCode>(['EMFILE',
 const WITH_SLASHES = String.raw`It begins an escape there. Write C:/data/millrace or C:\\data\\millrace.`
 
 /** Patterns that indicate a mistake in a directory name, each with a description. */
-const MISTAKEN: readonly (readonly [name: RegExp, what: string, fix?: string])[] = [
+const NAME_MISTAKES: readonly (readonly [name: RegExp, what: string, fix?: string])[] = [
   // Matches `C:\data` and `data\n1` after their backslash was parsed as an escape.
   [/^[a-z]:(?![\\/]|$)|[\t\n\r\f]/i, 'a single backslash', WITH_SLASHES],
   [/^["'“”‘’]|["'“”‘’]$/, 'a quotation mark'],
@@ -79,7 +79,7 @@ const MISTAKEN: readonly (readonly [name: RegExp, what: string, fix?: string])[]
  * plain name.
  */
 export function directoryNameError(path: string): MillraceError | null {
-  const [, what, fix] = MISTAKEN.find(([name]) => name.test(path)) ?? []
+  const [, what, fix] = NAME_MISTAKES.find(([name]) => name.test(path)) ?? []
   if (what === undefined) return null
   return foreignDirectoryError(
     `There is no directory ${path}, and ${what} has no meaning in log.dirs.`,
@@ -244,7 +244,7 @@ class DirectoryStart {
   }
 
   private knownAt(path: string): KnownDirectory | undefined {
-    return this.known.find((one) => one.path === path)
+    return this.known.find((directory) => directory.path === path)
   }
 
   private async findMountPoint(path: string): Promise<string | null> {

@@ -119,7 +119,7 @@ class ListenerReader {
     advertised: readonly ParsedListener[],
     protocols: Protocols,
   ): BrokerListenerConfig {
-    const other = advertised.find((one) => one.name === name)
+    const other = advertised.find((listener) => listener.name === name)
     const host = other?.host ?? bound
     if (host !== '' && isAllInterfaces(host))
       this.report(
@@ -164,7 +164,7 @@ class ListenerReader {
     { name, bind = { host: '', port: 0 } }: { readonly name: string | null; readonly bind: Address | undefined },
     protocols: Protocols,
   ): Pick<ListenerConfig, 'security' | 'unused' | 'warnings'> {
-    const clients = own.map((one) => ({ name: one.name, protocol: one.securityProtocol }))
+    const clients = own.map((listener) => ({ name: listener.name, protocol: listener.securityProtocol }))
     const peer = { name, protocol: protocols.get(name ?? '') ?? 'PLAINTEXT', bind }
     const used = new Set<string>()
     const interBroker = this.interBroker(clients, protocols)
@@ -172,7 +172,7 @@ class ListenerReader {
     const security = readSecurity(input, this.report)
     // The inter-node listener always requires certificates, so this setting counts as used.
     if (usesTls(peer.protocol) && /^required$/i.test(this.text('ssl.client.auth').trim())) used.add('ssl.client.auth')
-    const names = clients.map((one) => one.name.toLowerCase())
+    const names = clients.map((listener) => listener.name.toLowerCase())
     const unused: string[] = []
     for (const [key, { value }] of this.settings) {
       const name = listenerKey(key)?.listener

@@ -17,7 +17,7 @@ export function parseListeners(text: string): { listeners: readonly ParsedListen
     const name = written.toUpperCase()
     const address = parseAddress(at)
     if (address === null) problems.push(`"${item}" is not NAME://host:port`)
-    else if (listeners.some((one) => one.name === name)) problems.push(`listener ${written} is listed twice`)
+    else if (listeners.some((listener) => listener.name === name)) problems.push(`listener ${written} is listed twice`)
     else listeners.push({ name, ...address })
   }
   return { listeners, problems }

@@ -158,7 +158,7 @@ class Reader {
    * in the file.
    */
   private unknownKey(key: string): string {
-    const named = this.entries.filter((one) => one.key === 'listeners' || one.key === 'controller.listener.names')
+    const named = this.entries.filter((entry) => entry.key === 'listeners' || entry.key === 'controller.listener.names')
     return unknownBrokerKey(
       key,
       named.flatMap(({ value }) => parseList(value).map((item) => item.replace(/:\/\/.*/, ''))),

@@ -9,7 +9,7 @@ type Settings = ReadonlyMap<string, Property>
 const NOT_SET: Readonly<Record<string, string>> = { 'advertised.listeners': '', 'broker.id': '-1' }
 const LOCAL: readonly string[] = ['localhost', '127.0.0.1', '::1']
 /** How much the inter-node port is raised if a client listener uses the same port. */
-const FURTHER = 10_000
+const PEER_PORT_OFFSET = 10_000
 
 /**
  * Merges a file's settings with those from environment variables, which take precedence. Some settings must agree, such
@@ -25,7 +25,7 @@ export function withVariables(file: readonly Property[], all: readonly Property[
   const pair = new ListenerSettings(own, given)
   const listeners = pair.listeners()
   const adapted = [listeners, pair.advertised(listeners), pair.protocols(), voter(own, given, listeners)]
-  const found = adapted.filter((one) => one !== null)
+  const found = adapted.filter((setting) => setting !== null)
   const replaced = new Set(found.map(({ key }) => key))
   // An adjusted setting with an empty value is removed.
   return [...rest, ...variables]
@@ -34,7 +34,7 @@ export function withVariables(file: readonly Property[], all: readonly Property[
 }
 
 function byKey(settings: readonly Property[]): Settings {
-  return new Map(settings.map((one) => [one.key, one]))
+  return new Map(settings.map((setting) => [setting.key, setting]))
 }
 
 /**
@@ -129,7 +129,7 @@ function voter(own: Settings, given: Settings, listeners: Property | null): Prop
   // An invalid node ID is reported elsewhere.
   if (!/^\d+$/.test(id ?? '') || !isController(all) || port === null) return null
   // If both the ID and the port differ, this may be a second node on this machine that joins the first one's cluster.
-  const isFurther = id !== before && port !== first.address.port && port !== first.address.port + FURTHER
+  const isFurther = id !== before && port !== first.address.port && port !== first.address.port + PEER_PORT_OFFSET
   if (String(first.id) !== before || first.address.port !== controllerPort(own) || isFurther) return null
   return { ...entry, value: entry.value.trim().replace(/^\d+(@.*:)\d+$/, `${id}$1${port}`) }
 }
@@ -168,5 +168,7 @@ function listenerPort(item: string): number {
 /** Moves the listener to a higher port if another listener uses the same one. */
 function onFreePort(item: string, others: readonly string[]): string {
   const port = listenerPort(item)
-  return others.some((other) => listenerPort(other) === port) ? item.replace(/\d+$/, String(port + FURTHER)) : item
+  return others.some((other) => listenerPort(other) === port)
+    ? item.replace(/\d+$/, String(port + PEER_PORT_OFFSET))
+    : item
 }

@@ -146,7 +146,7 @@ class Machine {
       else setImmediate(() => done(new IoError(code, path, 'the open failed'), null as unknown as File))
     }
     const mountPoint: NonNullable<Disk['mountPoint']> = (path, done) =>
-      setImmediate(() => done(null, this.mounts.find((one) => path.startsWith(one)) ?? '/'))
+      setImmediate(() => done(null, this.mounts.find((mount) => path.startsWith(mount)) ?? '/'))
     const faulty = Object.assign(Object.create(disk) as Disk, { open: failing, mountPoint })
     const world = { disk: faulty, log: this.log, random: new SeededRandom(`start ${this.starts++}`) }
     return openDirectories(world as unknown as World, paths, 1)

@@ -42,7 +42,7 @@ function misspelled(key: string): readonly string[] {
     ]
     return all.filter((_, way) => (key.length + index + way) % all.length < inject('depth'))
   })
-  return [...new Set(ways)].filter((one) => one !== key)
+  return [...new Set(ways)].filter((variant) => variant !== key)
 }
 
 describe('a misspelled security setting', () => {

@@ -136,7 +136,7 @@ describe('the variables of a Kafka container with the file of the image', () => 
   })
 
   it('do not mistake a voter on another machine for the node itself', () => {
-    const file = IMAGE.map((one) => ({ ...one, value: one.value.replace('1@localhost', '1@kafka-1') }))
+    const file = IMAGE.map((setting) => ({ ...setting, value: setting.value.replace('1@localhost', '1@kafka-1') }))
     expect(read({ KAFKA_NODE_ID: '2' }, file).config?.voters).toMatchObject([{ id: 1 }])
   })
 

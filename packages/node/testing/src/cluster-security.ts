@@ -86,7 +86,9 @@ export class ClusterSecurity {
     this.defaultUser = secured ? ORDINARY_USER : SUPER_USER
     const passwords = { ...users, [SUPER_USER]: newPassword(), [this.defaultUser]: newPassword() }
     this.passwords = new Map(Object.entries(passwords))
-    const superUsers = [properties['super.users'] ?? '', `User:${SUPER_USER}`].filter((one) => one !== '').join(';')
+    const superUsers = [properties['super.users'] ?? '', `User:${SUPER_USER}`]
+      .filter((principal) => principal !== '')
+      .join(';')
     this.nodeProperties = {
       ...(this.isSecured && securedListener(passwords)),
       ...(this.hasAuthorizer && {
@@ -198,5 +200,5 @@ async function storeUsers(admin: Admin, passwords: Properties): Promise<void> {
   const credentials = Object.entries(passwords).map(([user, password]) => ({ user, password }))
   // Send one request per mechanism, because Kafka's protocol allows a user only once per request.
   for (const mechanism of credentials.length === 0 ? [] : SCRAM_MECHANISMS)
-    await admin.scram.set(credentials.map((one) => ({ ...one, mechanism })))
+    await admin.scram.set(credentials.map((credential) => ({ ...credential, mechanism })))
 }

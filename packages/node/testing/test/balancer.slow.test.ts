@@ -60,9 +60,9 @@ test('an empty broker gets its share within the rate, is replaced when it is los
     const all = records
       .flatMap(({ changes }) => changes)
       .flatMap(({ partitions = [] }) => partitions.map(({ reason }) => reason))
-    return all.filter((one) => one === 'broker 4 is lost').length === share ? all : null
+    return all.filter((text) => text === 'broker 4 is lost').length === share ? all : null
   })
-  expect(reasons.filter((one) => /replicas, broker 4 has/.test(one ?? ''))).toHaveLength(share)
+  expect(reasons.filter((text) => /replicas, broker 4 has/.test(text ?? ''))).toHaveLength(share)
 
   await set({ enable: 'false' })
   await until('the balancer to stop', async () => (await status()) === undefined)

@@ -43,7 +43,7 @@ it('nodes export the state of their log directories and the offline partitions',
   const readMetrics = async (): Promise<(name: string, directory?: string) => number | string | undefined> => {
     const samples = parseExposition(await (await fetch(`${cluster.http[0]}/metrics`)).text())
     const of = (name: string, directory?: string): typeof samples =>
-      samples.filter((one) => one.name === `millrace_${name}` && one.labels['directory'] === directory)
+      samples.filter((sample) => sample.name === `millrace_${name}` && sample.labels['directory'] === directory)
     return (name, directory) =>
       name === 'broker_directory_state'
         ? of(name, directory).find(({ value }) => value === 1)?.labels['state']

@@ -79,7 +79,7 @@ function read(members: readonly Member[], count: number): Promise<Set<string>> {
   return eventually(
     `${count} values read`,
     () => {
-      const values = new Set(members.flatMap((one) => one.values))
+      const values = new Set(members.flatMap((reader) => reader.values))
       return values.size >= count ? values : null
     },
     40_000,

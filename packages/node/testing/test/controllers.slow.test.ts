@@ -15,14 +15,14 @@ async function voters(): Promise<readonly number[]> {
 
 async function add(id: number): Promise<void> {
   const { observers, nodes } = await cluster.client.admin.quorum.describe()
-  const { directoryId = '' } = observers.find((one) => one.id === id) ?? {}
+  const { directoryId = '' } = observers.find((observer) => observer.id === id) ?? {}
   const listeners = nodes.find((node) => node.id === id)?.listeners ?? []
   await cluster.client.admin.quorum.addVoter({ id, directoryId, listeners })
 }
 
 async function remove(id: number): Promise<void> {
   const { voters: present } = await cluster.client.admin.quorum.describe()
-  const { directoryId = '' } = present.find((one) => one.id === id) ?? {}
+  const { directoryId = '' } = present.find((voter) => voter.id === id) ?? {}
   await cluster.client.admin.quorum.removeVoter({ id, directoryId })
 }
 

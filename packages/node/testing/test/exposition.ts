@@ -49,8 +49,8 @@ function parseSample(line: string): Sample {
     while (!rest.startsWith('}')) {
       const label = LABEL.exec(rest)
       if (label === null) throw new Error(`invalid label at ${rest}`)
-      labels[label[1] as string] = (label[2] as string).replaceAll(/\\(.)/g, (_, one: string) =>
-        one === 'n' ? '\n' : one,
+      labels[label[1] as string] = (label[2] as string).replaceAll(/\\(.)/g, (_, escaped: string) =>
+        escaped === 'n' ? '\n' : escaped,
       )
       rest = rest.slice(label[0].length)
     }

@@ -119,7 +119,7 @@ describe('the lag of a group of kafkajs', () => {
       member_host: '/127.0.0.1',
       consumer_id: expect.stringMatching(/^reader-1-/) as string,
     }
-    expect(labels).toEqual(labels.map((one) => ({ ...one, ...owner })))
+    expect(labels).toEqual(labels.map((actual) => ({ ...actual, ...owner })))
     expect(labels).toHaveLength(2)
 
     // The group must commit several times before its consumption rate is known.
@@ -178,7 +178,9 @@ describe('the lag of a group of kafkajs', () => {
       const answer = await ask<RebalancesAnswer>(cluster, `/groups/${GROUP}/rebalances`)
       return (answer?.count ?? 0) >= 4 ? answer : null
     })
-    const causes = reported?.rebalances.map((one) => one.causes.map(({ reason, clientId }) => `${clientId} ${reason}`))
+    const causes = reported?.rebalances.map((rebalance) =>
+      rebalance.causes.map(({ reason, clientId }) => `${clientId} ${reason}`),
+    )
     expect(causes).toEqual([['reader-1 joined'], ['reader-2 joined'], ['reader-2 left'], ['reader-1 left']])
     expect(reported?.rebalances.map(({ moved }) => moved)).toEqual([2, 1, 1, 0])
     const [, taken] = reported?.rebalances ?? []

@@ -71,7 +71,9 @@ it.each(SEEDS)('for brokers and clients lag begins at the first record that a co
       offset: after(records[topicPartition.partition] ?? []),
     }))
     await admin.groups.alterOffsets(group, offsets)
-    expected.push(ends.map((end, at) => end - (records[at]?.find((one) => one >= (offsets[at]?.offset ?? 0)) ?? end)))
+    expected.push(
+      ends.map((end, at) => end - (records[at]?.find((visible) => visible >= (offsets[at]?.offset ?? 0)) ?? end)),
+    )
   }
   const reported = () =>
     Promise.all(GROUPS.map(async (group) => (await admin.groups.lag(group)).partitions.map(({ lag }) => lag)))

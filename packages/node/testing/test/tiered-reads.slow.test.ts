@@ -137,7 +137,7 @@ test('our client and kafkajs read the committed records of both tiers', async ()
 
 test('ListOffsets and leader epochs cover both tiers', async () => {
   const found = await Promise.all([-2, -3, -4, -5, -6, FIRST_MS + 2, NEWEST.timestamp + 1].map(listOffset))
-  expect(found.map((one) => one?.offset)).toEqual([0, NEWEST.offset, 52, 51, 52, 2, -1])
+  expect(found.map((result) => result?.offset)).toEqual([0, NEWEST.offset, 52, 51, 52, 2, -1])
   expect(await epochEnd(0)).toMatchObject({ leaderEpoch: 0, endOffset: HANDOVER })
   expect(await fetch([topic], HANDOVER, { lastFetchedEpoch: 0 })).toMatchObject([
     { hasRecords: true, divergingEpoch: { epoch: -1 } },
@@ -273,6 +273,6 @@ async function fetch(
   const request = { ...client, ...session, maxWaitMs, minBytes: 1, maxBytes: 1e6, isolationLevel: 0, topics }
   const { responses } = await ask([FetchApi, 12], request, node)
   return responses
-    .flatMap((one) => one.partitions)
+    .flatMap((response) => response.partitions)
     .map(({ records, ...rest }) => ({ ...rest, hasRecords: (records?.length ?? 0) > 0 }))
 }

@@ -12,9 +12,9 @@ async function trafficOf({ http }: TestCluster): Promise<(name: string, labels: 
   const samples = texts.flatMap(parseExposition)
   return (name, labels) => {
     const found = samples.filter(
-      (one) =>
-        one.name === `millrace_traffic_${name}` &&
-        Object.entries(labels).every(([label, value]) => one.labels[label] === value),
+      (sample) =>
+        sample.name === `millrace_traffic_${name}` &&
+        Object.entries(labels).every(([label, value]) => sample.labels[label] === value),
     )
     return found.length === 0 ? null : found.reduce((sum, { value }) => sum + value, 0)
   }

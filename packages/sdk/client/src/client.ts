@@ -248,7 +248,8 @@ export class Client implements AsyncDisposable {
     const { tracing } = this.cluster.options
     if (tracing === null) return handle()
     check('client.trace', TRACE_OPTIONS, options)
-    if (options.requireParent === true && ![record].flat().some((one) => tracing.hasContext(one))) return handle()
+    if (options.requireParent === true && ![record].flat().some((consumed) => tracing.hasContext(consumed)))
+      return handle()
     return tracing.process(options.group, record, handle)
   }
 

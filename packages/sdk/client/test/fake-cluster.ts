@@ -161,7 +161,7 @@ export class FakeCluster implements AsyncDisposable {
   }
 
   count(api: Api): number {
-    return this.seen.filter((one) => one.api === api.name).length
+    return this.seen.filter((entry) => entry.api === api.name).length
   }
 
   /** Values of the records in a partition's log, as text. */
@@ -351,7 +351,9 @@ export class FakeCluster implements AsyncDisposable {
       partitions: partitions.map(({ partition, fetchOffset, currentLeaderEpoch, partitionMaxBytes }) => {
         // Newer request versions identify the topic by ID and leave its name empty.
         const known =
-          topic === '' ? [...this.topics.values()].find((one) => one.topicId === topicId) : this.topics.get(topic)
+          topic === ''
+            ? [...this.topics.values()].find((candidate) => candidate.topicId === topicId)
+            : this.topics.get(topic)
         if (known === undefined && topic === '') return fetched(partition, ErrorCode.UNKNOWN_TOPIC_ID)
         const log = known?.partitions[partition]
         if (log === undefined) return fetched(partition, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
@@ -402,7 +404,7 @@ export class FakeCluster implements AsyncDisposable {
 function offsetAt(log: FakePartition, timestamp: number): number {
   if (timestamp === -2) return log.start
   if (timestamp === -1) return endOf(log)
-  const batch = log.batches.find((one) => maxTimestamp(one, 0) >= timestamp)
+  const batch = log.batches.find((stored) => maxTimestamp(stored, 0) >= timestamp)
   return batch === undefined ? -1 : (recordsOf(batch).find((record) => record.timestamp >= timestamp)?.offset ?? -1)
 }
 

@@ -44,7 +44,7 @@ async function killBroker({ company, nodes, pauseMs, say, signal }: FaultOptions
   await nodes.killNode(node)
   const isLed = ({ leader, isr }: PartitionMetadata): boolean => leader >= 0 && leader !== node && !isr.includes(node)
   const after = await untilAll(company, isLed, signal)
-  const isr = [...new Set(after.flatMap((one) => one.isr))].sort((a, b) => a - b)
+  const isr = [...new Set(after.flatMap((partition) => partition.isr))].sort((a, b) => a - b)
   say(
     `After ${secondsSince(since)} the nodes ${isr.join(' and ')} lead all partitions, and are their in-sync replicas.`,
   )

@@ -37,7 +37,11 @@ export function surgeApp(onRead: (position: Position) => void = () => undefined)
     .merge(asked)
     .keyBy(({ district }) => district)
     .window({ tumbling: `${WINDOW_SECONDS}s` })
-    .aggregate('districts', { free: sum((one) => one.free), asked: sum((one) => one.asked) }, { emit: 'onClose' })
+    .aggregate(
+      'districts',
+      { free: sum((event) => event.free), asked: sum((event) => event.asked) },
+      { emit: 'onClose' },
+    )
     .map(({ key, start, asked, free }) => computePrice({ district: key, start, asked, free }))
     .to(SURGE, json())
   return app

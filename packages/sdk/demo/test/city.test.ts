@@ -96,8 +96,8 @@ it('a rider without a driver asks again after two seconds, and a second answer t
   while (request === undefined) request = ask()
   const { ride } = request
   expect(city.answer({ ride, driver: null })).toBe(false)
-  const later = Array.from({ length: 2 * TICKS }, () => city.tick().requests.map((one) => one.ride))
-  expect(later.flat().filter((one) => one === ride)).toEqual([ride])
+  const later = Array.from({ length: 2 * TICKS }, () => city.tick().requests.map((sent) => sent.ride))
+  expect(later.flat().filter((name) => name === ride)).toEqual([ride])
   expect(later.at(-1)).toContain(ride)
   expect(city.answer({ ride, driver: 'driver-1' })).toBe(true)
   expect(city.repeatedAnswers).toBe(0)

@@ -112,7 +112,7 @@ it('the phones send a position of each driver every second, and follow the answe
   expect(city.present.unanswered).toBe(0)
   const written = (await cluster.records(POSITIONS, { value: json<Position>() })).map(({ value }) => value)
   expect(written).toHaveLength(acknowledged.length)
-  expect(new Set(written.map((one) => one?.driver)).size).toBe(300)
+  expect(new Set(written.map((position) => position?.driver)).size).toBe(300)
 })
 
 it('rides cost more in a district where more riders ask than drivers are free', () => {

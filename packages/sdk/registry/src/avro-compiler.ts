@@ -75,7 +75,10 @@ export class AvroCompiler {
 
   private enumeration(type: EnumType): Type {
     const { symbols } = type
-    const _indices = Object.setPrototypeOf(Object.fromEntries(symbols.map((one, at) => [one, at])), null) as object
+    const _indices = Object.setPrototypeOf(
+      Object.fromEntries(symbols.map((symbol, at) => [symbol, at])),
+      null,
+    ) as object
     const content = { symbols, _indices, default: type.default ?? undefined, _update: updateEnum }
     return onlyFor('string', createNamedType(this.avsc.types.EnumType.prototype, type, content))
   }

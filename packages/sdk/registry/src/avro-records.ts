@@ -133,7 +133,7 @@ function checker(record: Type, fields: readonly RecordField[]): InnerType['_chec
     const value = toRecord(given, fields)
     if (
       value === null ||
-      (flags === 1 && Object.keys(value).some((name) => fields.every((one) => one.name !== name)))
+      (flags === 1 && Object.keys(value).some((name) => fields.every((known) => known.name !== name)))
     ) {
       hook?.(given, record)
       return false
@@ -156,7 +156,7 @@ function resolved(reader: Type, writer: Type, options: ResolverOptions): unknown
     throw new Error(`no alias found for ${writer.name}`)
   const written = new Map(recordFields(writer).map((field) => [field.name, field]))
   const targets = recordFields(reader).map((field, at) => {
-    const source = [field.name, ...field.aliases].map((name) => written.get(name)).find((one) => one !== undefined)
+    const source = [field.name, ...field.aliases].map((name) => written.get(name)).find((match) => match !== undefined)
     if (source === undefined && field.defaultValue() === undefined)
       throw new Error(`no matching field for default-less ${writer.name}.${field.name}`)
     return { field, at, source }

@@ -73,7 +73,7 @@ export function createUnion(avsc: Library, { branches }: UnionType, types: reado
  * branch that round-trips it wins.
  */
 function isBetter(type: InnerType, other: InnerType, value: unknown): boolean {
-  const keeps = (one: InnerType): boolean => isDeepStrictEqual(one._copy(value), value)
+  const keeps = (branch: InnerType): boolean => isDeepStrictEqual(branch._copy(value), value)
   // Map and record branches always lose, because a `Date` also validates as an empty map or an all-defaults record.
   return KINDS[other.typeName] === 'object' || !other._check(value) || (!keeps(other) && keeps(type))
 }

@@ -86,7 +86,11 @@ export class ProtobufCompiler {
     }
     const compiled =
       type.kind === 'enum'
-        ? new protobuf.Enum(type.name, Object.fromEntries(type.values.map((one) => [one.name, one.number])), options)
+        ? new protobuf.Enum(
+            type.name,
+            Object.fromEntries(type.values.map((value) => [value.name, value.number])),
+            options,
+          )
         : new protobuf.Type(checkName(type.name), options)
     compiled.comment = docComment(type)
     Object.assign(compiled, outer === null && { _edition: file.edition ?? file.syntax ?? 'proto2' })

@@ -62,7 +62,7 @@ export function messageAt({ messages }: ProtobufFile, indexes: readonly number[]
   const path: string[] = []
   let level = messages
   for (const index of indexes) {
-    const message = level.find((one) => one.index === index)
+    const message = level.find((candidate) => candidate.index === index)
     if (message === undefined) return null
     path.push(message.name)
     level = message.nested
@@ -75,7 +75,7 @@ export function indexesOf({ messages }: ProtobufFile, path: string): readonly nu
   const indexes: number[] = []
   let level = messages
   for (const name of path.split('.')) {
-    const message = level.find((one) => one.name === name)
+    const message = level.find((candidate) => candidate.name === name)
     if (message === undefined) return null
     indexes.push(message.index)
     level = message.nested
@@ -123,7 +123,7 @@ export function messageFinder(protobuf: Library, file: ProtobufFile): MessageFin
 
 function possibleAt(level: readonly Declaration[], [index = 0, ...inside]: readonly number[]): readonly string[] {
   return level
-    .filter((one) => index === one.index || (index >= one.least && index <= one.most))
+    .filter((message) => index === message.index || (index >= message.least && index <= message.most))
     .flatMap(({ name, nested }) =>
       inside.length === 0 ? [name] : possibleAt(nested, inside).map((path) => `${name}.${path}`),
     )

@@ -92,11 +92,11 @@ export function enumMapping({ name, values, valuesById }: Enum): Mapping {
 
 export function listMapping({ read, write }: Mapping): Mapping {
   return {
-    read: (value) => (value as readonly unknown[]).map((one) => read(one)),
+    read: (value) => (value as readonly unknown[]).map((item) => read(item)),
     write: (value) => {
       if (!Array.isArray(value)) throw mismatch('a list', value)
       // Spreading turns the holes of a sparse array, which `map` skips, into undefined.
-      return [...(value as readonly unknown[])].map((one, at) => writeAt(write, one, at))
+      return [...(value as readonly unknown[])].map((item, at) => writeAt(write, item, at))
     },
   }
 }

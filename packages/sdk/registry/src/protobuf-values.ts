@@ -85,7 +85,7 @@ function keepingNulls(type: Type, plain: Mapping): Mapping {
       const message = plain.write(value) as Record<string, unknown>
       const given = withoutMap(value) as Record<string, unknown>
       for (const { name, partOf } of fields)
-        if (given[name] === null && partOf?.oneof.some((one) => Object.hasOwn(message, one)) !== true)
+        if (given[name] === null && partOf?.oneof.some((sibling) => Object.hasOwn(message, sibling)) !== true)
           message[name] = { nullValue: 0 }
       return message
     },

@@ -38,7 +38,7 @@ export async function loadProtobuf<T>(
       const file = parseFile(protobuf, reader)
       const type = file.root.lookupType(file.prefix + chosenMessage(file, message))
       const mappings = new MessageMappings(protobuf, form)
-      const emptyOf = (one: Type): unknown => mappings.of(one).read(one.decode(Buffer.alloc(0)))
+      const emptyOf = (inner: Type): unknown => mappings.of(inner).read(inner.decode(Buffer.alloc(0)))
       // Without `message`, a stored value can be of any message. Treat it as the file's first message only if its
       // fields fit.
       const isKnown = message !== undefined || file.messages.length === 1

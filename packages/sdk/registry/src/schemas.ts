@@ -111,10 +111,11 @@ export class Schemas {
   async pinReferences(schema: NewSchema, owner: string): Promise<NewSchema> {
     const pin = (references: readonly SchemaReference[] | undefined, owner: string): Promise<SchemaReference[]> =>
       Promise.all(
-        (references ?? []).map(async (one) => {
-          const subject = qualifySubject(owner, one.subject ?? one.name)
-          if (one.schema !== undefined) return { ...one, references: await pin(one.references, subject) }
-          return { ...one, version: one.version ?? (await this.version(subject, 'latest')).version }
+        (references ?? []).map(async (reference) => {
+          const subject = qualifySubject(owner, reference.subject ?? reference.name)
+          if (reference.schema !== undefined)
+            return { ...reference, references: await pin(reference.references, subject) }
+          return { ...reference, version: reference.version ?? (await this.version(subject, 'latest')).version }
         }),
       )
     return { ...schema, references: await pin(schema.references, owner) }

@@ -24,7 +24,7 @@ export function resolveAvro(type: Type, value: unknown): unknown {
   const { fields = [] } = type as { readonly fields?: readonly RecordField[] }
   const others = { ...value }
   const resolved = fields.flatMap((field) => {
-    const name = [field.name, ...field.aliases].find((one) => Object.hasOwn(value, one))
+    const name = [field.name, ...field.aliases].find((candidate) => Object.hasOwn(value, candidate))
     Reflect.deleteProperty(others, name ?? field.name)
     const found = name === undefined ? field.defaultValue() : resolveAvro(field.type, value[name])
     return found === undefined ? [] : [[field.name, found] as const]
@@ -48,10 +48,10 @@ export function resolveProtobuf(type: Message, value: unknown, emptyOf: (type: M
   const empty = isPlain(value) && !type.fullName.startsWith('.google.protobuf.') ? emptyOf(type) : null
   if (!isPlain(value) || !isPlain(empty)) return value
   return mapValues({ ...empty, ...value }, (item, name) => {
-    const field = type.fieldsArray.find((one) => one.name === name)?.resolve()
+    const field = type.fieldsArray.find((candidate) => candidate.name === name)?.resolve()
     const inner = field?.resolvedType
     if (!inner || !('fieldsArray' in inner)) return item
-    const resolve = (one: unknown): unknown => resolveProtobuf(inner, one, emptyOf)
+    const resolve = (element: unknown): unknown => resolveProtobuf(inner, element, emptyOf)
     if (Array.isArray(item)) return item.map(resolve)
     return field.map && isPlain(item) ? mapValues(item, resolve) : resolve(item)
   })

@@ -73,7 +73,7 @@ it('builds commands for cluster ACLs, host ACLs and deny ACLs', () => {
     ...acl({ resourceType: 'cluster', resourceName: 'kafka-cluster', host: '10.0.0.1' }),
     permission: 'deny',
   }
-  expect(groupAcls([rule as Acl]).map((one) => aclCommand('add', one))).toEqual([
+  expect(groupAcls([rule as Acl]).map((group) => aclCommand('add', group))).toEqual([
     'millrace acl add --cluster --user ann --host 10.0.0.1 --deny read',
   ])
 })

@@ -160,7 +160,9 @@ describe('a console with a login', () => {
 
   it('does not end the login at a console on another port of the machine', async () => {
     const [one, other] = [await consoleWith(LOGIN), await consoleWith(LOGIN)]
-    const names = [(await loggedIn(one.url)).cookie, (await loggedIn(other.url)).cookie].map((one) => one.split('=')[0])
+    const names = [(await loggedIn(one.url)).cookie, (await loggedIn(other.url)).cookie].map(
+      (cookie) => cookie.split('=')[0],
+    )
     expect(new Set(names).size).toBe(2)
   })
 

@@ -103,8 +103,10 @@ export function snapshot({ topics = [], groups = [], ...change }: Lists = {}): C
     findings: [],
     gaps: [],
     ...change,
-    topics: new Map(topics.map((one) => [one.name, one])),
-    groups: new Map(groups.map((one) => [one.name, { ...one, risk: one.risk ?? riskIn(change.findings, one) }])),
+    topics: new Map(topics.map((state) => [state.name, state])),
+    groups: new Map(
+      groups.map((state) => [state.name, { ...state, risk: state.risk ?? riskIn(change.findings, state) }]),
+    ),
   }
 }
 

@@ -53,7 +53,7 @@ export class ClusterAuthenticator {
     const { sasl, tls } = connection
     // Fall back to PLAIN only over TLS, because it sends the password in clear text.
     this.mechanisms =
-      'password' in sasl ? [sasl.mechanism] : PASSWORD_MECHANISMS.filter((one) => one !== 'PLAIN' || tls)
+      'password' in sasl ? [sasl.mechanism] : PASSWORD_MECHANISMS.filter((mechanism) => mechanism !== 'PLAIN' || tls)
     this.claim = claim
   }
 

@@ -38,16 +38,18 @@ export function originProblem(
     const name = parseHostname(host)
     const isLocal = isIP(name) !== 0 || LOCAL.test(name) || domains.some((domain) => name.endsWith(`.${domain}`))
     const isPrivate = !isPublic(name) && !isFromBrowser(headers)
-    if (!isLocal && !isPrivate && ![...own, ...further].some((one) => one.toLowerCase() === name))
+    if (!isLocal && !isPrivate && ![...own, ...further].some((known) => known.toLowerCase() === name))
       return `This server does not accept the host name ${name}. ${advice.name}`
   }
-  if (origin === undefined || allowed === '*' || allowed.split(',').some((one) => one.trim() === origin)) return null
+  if (origin === undefined || allowed === '*' || allowed.split(',').some((entry) => entry.trim() === origin))
+    return null
   // Accept a same-origin request even if a proxy has changed `Host`. Pages cannot forge `Sec-Fetch-Site`, and browsers
   // send it only over HTTPS or to localhost, where DNS rebinding is impossible.
   if (headers['sec-fetch-site'] === 'same-origin') return null
   const from = URL.canParse(origin) ? new URL(origin) : null
   const isSame = from !== null && from.host === URL.parse(`${from.protocol}//${host ?? ''}`)?.host
-  if (isSame || (from !== null && further.some((one) => one.toLowerCase() === parseHostname(from.host)))) return null
+  if (isSame || (from !== null && further.some((known) => known.toLowerCase() === parseHostname(from.host))))
+    return null
   return `Cross-origin requests from ${origin} are not allowed. ${advice.origin}`
 }
 

@@ -12,7 +12,7 @@ class Site {
     acls: {
       list: async () => this.acls,
       create: async (all: string[]) => void (this.acls = [...this.acls, ...all]),
-      delete: async (all: string[]) => void (this.acls = this.acls.filter((one) => !all.includes(one))),
+      delete: async (all: string[]) => void (this.acls = this.acls.filter((acl) => !all.includes(acl))),
     },
     quotas: {
       list: async () => [...this.rates].map(([user, rate]) => ({ entity: { user }, quotas: { rate } })),

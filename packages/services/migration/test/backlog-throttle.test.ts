@@ -21,7 +21,7 @@ function busy(backlog: number) {
   run.speed.answerMs = 10
   local.replicated = 0
   local.append = (batches) => {
-    local.batches.push(...batches.map((one) => Uint8Array.from(one.subarray(0, 61))))
+    local.batches.push(...batches.map((bytes) => Uint8Array.from(bytes.subarray(0, 61))))
     const { endOffset } = local
     void run.time.sleep(REPLICATION_MS).then(() => (local.replicated = endOffset))
     return ErrorCode.NONE

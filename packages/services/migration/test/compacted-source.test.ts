@@ -46,7 +46,7 @@ function from(local: Copied, batches: readonly Uint8Array[], max = 10) {
   const replica = { batches }
   const end = (): number => nextOffset(replica.batches.at(-1) as Uint8Array, 0)
   const answer = ({ offset }: { readonly offset: number }) => ({
-    bytes: Buffer.concat(replica.batches.filter((one) => nextOffset(one, 0) > offset).slice(0, max)),
+    bytes: Buffer.concat(replica.batches.filter((bytes) => nextOffset(bytes, 0) > offset).slice(0, max)),
   })
   const offsets = {
     get latest() {
@@ -61,10 +61,10 @@ function compacted(...batches: Uint8Array[]): Copied {
 }
 
 function describeBatches({ batches }: Copied): readonly string[] {
-  return batches.map((one) => {
-    const kind = recordCount(one, 0) === 0 ? 'gap' : isControl(one, 0) ? readControl(one, 0).type : 'records'
-    const id = producerId(one, 0)
-    return `${baseOffset(one, 0)} ${kind}${id < 0 ? '' : ` of ${id - MIRRORED_PRODUCER_ID_BASE}`}`
+  return batches.map((bytes) => {
+    const kind = recordCount(bytes, 0) === 0 ? 'gap' : isControl(bytes, 0) ? readControl(bytes, 0).type : 'records'
+    const id = producerId(bytes, 0)
+    return `${baseOffset(bytes, 0)} ${kind}${id < 0 ? '' : ` of ${id - MIRRORED_PRODUCER_ID_BASE}`}`
   })
 }
 
@@ -278,7 +278,10 @@ describe('compaction removes the copied records of two open transactions, and on
       const answer = ({ offset }: { readonly offset: number }, calls: number) => {
         if (calls === 0) return { bytes: Buffer.concat(first) }
         if (!isCompacted) return new Error('no connection')
-        return { bytes: Buffer.concat(left.filter((one) => nextOffset(one, 0) > offset).slice(0, max)), leaderEpoch }
+        return {
+          bytes: Buffer.concat(left.filter((bytes) => nextOffset(bytes, 0) > offset).slice(0, max)),
+          leaderEpoch,
+        }
       }
       const { copy, time } = copying(compacted(), answer, { latest: 8 })
       await time.pass(laterMs)

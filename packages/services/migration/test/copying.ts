@@ -58,7 +58,10 @@ export class Time {
   private after(ms: number, run: () => void): ClientTimer {
     const due = { atMs: this.nowMs + ms, run }
     this.timers = [...this.timers, due].toSorted((one, other) => one.atMs - other.atMs)
-    const timer = { cancel: () => void (this.timers = this.timers.filter((one) => one !== due)), unref: () => timer }
+    const timer = {
+      cancel: () => void (this.timers = this.timers.filter((pending) => pending !== due)),
+      unref: () => timer,
+    }
     return timer
   }
 }
@@ -90,16 +93,16 @@ export class Copied implements CopiedPartition {
   }
 
   batchAt(offset: number): Promise<Uint8Array | null> {
-    return Promise.resolve(this.batches.find((one) => nextOffset(one, 0) > offset) ?? null)
+    return Promise.resolve(this.batches.find((stored) => nextOffset(stored, 0) > offset) ?? null)
   }
 
   openTransactions(): readonly OpenTransaction[] {
     const open = new Map<number, OpenTransaction>()
-    for (const one of this.batches) {
-      const id = producerId(one, 0)
-      if (isControl(one, 0)) open.delete(id)
-      else if (isTransactional(one, 0) && !open.has(id))
-        open.set(id, { producerId: id, producerEpoch: 0, txnStartOffset: baseOffset(one, 0), lastTimestamp: 1_000 })
+    for (const stored of this.batches) {
+      const id = producerId(stored, 0)
+      if (isControl(stored, 0)) open.delete(id)
+      else if (isTransactional(stored, 0) && !open.has(id))
+        open.set(id, { producerId: id, producerEpoch: 0, txnStartOffset: baseOffset(stored, 0), lastTimestamp: 1_000 })
     }
     return [...open.values()]
   }

@@ -24,7 +24,7 @@ test('mirrors inherit the retention of the source brokers, and a failing mirror 
   const alter = configs.alter.bind(configs)
   // This cluster refuses a setting of the first topic.
   configs.alter = (all) =>
-    alter(all.map((one) => (one.name === 'a' ? { ...one, changes: { 'segment.ms': '0' } } : one)))
+    alter(all.map((resource) => (resource.name === 'a' ? { ...resource, changes: { 'segment.ms': '0' } } : resource)))
   const topics = new Map([
     ['a', ['a']],
     ['b', ['b']],
@@ -33,7 +33,7 @@ test('mirrors inherit the retention of the source brokers, and a failing mirror 
     expect.stringMatching(/^topic a: .*segment.ms/),
   ])
   const [entries = []] = await target.client.admin.configs.describe([{ type: 'topic', name: 'b' }])
-  const set = entries.filter((one) => one.source === 'topic').map(({ name, value }) => [name, value])
+  const set = entries.filter((entry) => entry.source === 'topic').map(({ name, value }) => [name, value])
   expect(Object.fromEntries(set)).toMatchObject({ 'delete.retention.ms': '7', 'retention.ms': '-1' })
   expect((await target.client.admin.describeTopic('b')).partitions).toHaveLength(3)
 })

@@ -30,7 +30,10 @@ function commit({ admin }: Client, offset: number, group = 'billing'): Promise<v
 
 async function offsets({ admin }: Client, group = 'billing'): Promise<Record<string, number>> {
   return Object.fromEntries(
-    (await admin.groups.offsets(group)).map((one) => [`${one.topic}-${one.partition}`, one.offset]),
+    (await admin.groups.offsets(group)).map((committed) => [
+      `${committed.topic}-${committed.partition}`,
+      committed.offset,
+    ]),
   )
 }
 
@@ -45,7 +48,7 @@ function listing(client: Client, change: Partial<GroupListing>): Client {
   const { groups } = client.admin
   const list: typeof groups.list = async (options) =>
     (await groups.list())
-      .map((one) => ({ ...one, ...change }))
+      .map((group) => ({ ...group, ...change }))
       .filter(({ type }) => options?.types?.includes(type) ?? true)
   return replacing(client, { list })
 }

@@ -35,12 +35,12 @@ test('a transaction that gives up on a copy ends, and leaves no marker for it', 
     deliveryTimeoutMs: 2_000,
     requestTimeoutMs: 1_000,
   })
-  await expect(impatient.transaction((one) => one.send({ topic: 'orders', value: 'early' }))).rejects.toBeInstanceOf(
-    Error,
-  )
+  await expect(
+    impatient.transaction((transaction) => transaction.send({ topic: 'orders', value: 'early' })),
+  ).rejects.toBeInstanceOf(Error)
   const next = cluster.client.producer({ transactionalId: 'billing' })
-  await next.transaction((one) => one.send({ topic: 'own', value: 'goes on' }))
-  const waiting = next.transaction((one) => one.send({ topic: 'orders', value: 'first' }))
+  await next.transaction((transaction) => transaction.send({ topic: 'own', value: 'goes on' }))
+  const waiting = next.transaction((transaction) => transaction.send({ topic: 'orders', value: 'first' }))
   await admin.alterTopicConfigs('orders', { 'mirror.promoted': 'true' })
   expect(await waiting).toMatchObject({ offset: 0 })
 })

@@ -8,7 +8,7 @@ const OUTSIDE = new KafkaError(ErrorCode.OFFSET_OUT_OF_RANGE, 'topic orders')
 const OTHER = { text: 'of another election', epoch: 1 }
 
 function counts({ batches }: Copied): readonly number[] {
-  return batches.map((one) => recordCount(one, 0))
+  return batches.map((bytes) => recordCount(bytes, 0))
 }
 
 describe('holes', () => {

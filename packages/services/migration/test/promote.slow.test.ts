@@ -74,7 +74,7 @@ test("a promotion keeps a group's final offset even if a slower poll interferes"
     if (writes === 2)
       await groups.copyOffsets(
         group,
-        offsets.map((one) => ({ ...one, offset: 2 })),
+        offsets.map((committed) => ({ ...committed, offset: 2 })),
       )
     await groups.copyOffsets(group, offsets)
   }
@@ -135,7 +135,7 @@ test('a copy whose settings are refused here is not promoted', async () => {
   await source.client.admin.alterTopicConfigs('orders', { 'retention.ms': '-1' })
   const { configs } = target.client.admin
   const alter = configs.alter.bind(configs)
-  configs.alter = (all) => alter(all.map((one) => ({ ...one, changes: { 'min.compaction.lag.ms': '-7' } })))
+  configs.alter = (all) => alter(all.map((resource) => ({ ...resource, changes: { 'min.compaction.lag.ms': '-7' } })))
   expect(await promote(source.client, target.client, NO_QUIET_PERIOD)).toMatchObject({
     problems: [expect.stringMatching(/^topic orders: .*min.compaction.lag.ms/)],
     promoted: [],

@@ -71,7 +71,8 @@ test('a topic moves with its schedule, and exactly one side delivers each record
   await expect.poll(() => values(target, 'eu.emails'), POLL).toEqual(['early', 'late'])
   expect(await values(source)).toEqual(['early'])
   const clusters = { source: source.client, target: target.client }
-  for await (const one of verifyMove(clusters, await movedTopics(target.client))) expect(one.difference).toBeNull()
+  for await (const result of verifyMove(clusters, await movedTopics(target.client)))
+    expect(result.difference).toBeNull()
   expect((await back(source, target)).problems).toContainEqual(expect.stringContaining('keep its scheduler stopped'))
 })
 

@@ -74,17 +74,19 @@ export class Sites implements AsyncDisposable {
     const [describe, alter] = [configs.describe.bind(configs), configs.alter.bind(configs)]
     configs.describe = async (...args) =>
       (await describe(...args)).map((entries) =>
-        entries.map((one) => (this.isCopied && one.name === 'mirror.promoted' ? { ...one, value: 'false' } : one)),
+        entries.map((entry) =>
+          this.isCopied && entry.name === 'mirror.promoted' ? { ...entry, value: 'false' } : entry,
+        ),
       )
     configs.alter = (changes, options) => {
-      if (changes.some((one) => 'mirror.promoted' in one.changes)) this.isCopied = false
+      if (changes.some((resource) => 'mirror.promoted' in resource.changes)) this.isCopied = false
       return alter(changes, options)
     }
   }
 
   /** Writes the records as one batch to the source, the target or both. */
   async write(sides: 'source' | 'target' | 'both', ...records: readonly Given[]): Promise<void> {
-    const batch = encodeBatch(records.map((one) => (typeof one === 'string' ? record(one) : one)))
+    const batch = encodeBatch(records.map((given) => (typeof given === 'string' ? record(given) : given)))
     for (const side of ['source', 'target'] as const)
       if (sides === side || sides === 'both') await this[side].admin.writeBatch(ORDERS, batch)
   }

@@ -22,7 +22,7 @@ function aclOf(user: string): Acl {
 async function addressOf(cluster: () => TestCluster): Promise<string> {
   const server = createServer((socket) => {
     const other = connect(Number(cluster().bootstrap[0]?.split(':').at(-1)), '127.0.0.1')
-    for (const one of [socket, other]) one.on('error', () => undefined).unref()
+    for (const side of [socket, other]) side.on('error', () => undefined).unref()
     socket.on('close', () => other.destroy())
     other.on('close', () => socket.destroy())
     socket.pipe(other).pipe(socket)

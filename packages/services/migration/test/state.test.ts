@@ -4,7 +4,13 @@ import { type CopyState, type CopyStatus, migrationState } from '../src/index.ts
 const IN_STEP = { state: 'in step', endOffset: 9, sourceEnd: 9, behindMs: 0, problem: null, warning: null } as const
 
 function viewOf(partitions: number, ...changes: readonly Partial<CopyStatus>[]): CopyState | undefined {
-  const copies = changes.map((one, partition) => ({ ...IN_STEP, topic: 'orders', source: 'old', partition, ...one }))
+  const copies = changes.map((change, partition) => ({
+    ...IN_STEP,
+    topic: 'orders',
+    source: 'old',
+    partition,
+    ...change,
+  }))
   const topic = { name: 'orders', source: 'old', partitions, isPromoted: false }
   return migrationState([topic], [{ node: 1, problem: null, copies }]).copies[0]
 }

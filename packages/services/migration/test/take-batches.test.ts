@@ -52,8 +52,8 @@ describe('batches of the source', () => {
   it('have no producer that could be one of this cluster', () => {
     const bytes = Buffer.concat([batch({ at: 0, producer: 7 }), batch({ at: 1, producer: 7, transactional: true })])
     const { batches } = takeBatches(bytes, EMPTY)
-    expect(batches.map((one) => producerId(one, 0))).toEqual([-1, 2 ** 52 + 7])
-    expect(batches.every((one) => crcMatches(one, 0))).toBe(true)
+    expect(batches.map((bytes) => producerId(bytes, 0))).toEqual([-1, 2 ** 52 + 7])
+    expect(batches.every((bytes) => crcMatches(bytes, 0))).toBe(true)
   })
 
   it('end before another leader epoch, so that the source is compared first', () => {

@@ -11,7 +11,8 @@ const STRAY = 'the source received the record at offset 1 after the promotion, a
 
 async function differences(sites: Sites, sleep: VerifyOptions['sleep'] = async () => undefined): Promise<unknown[]> {
   const found: unknown[] = []
-  for await (const one of verifyMove(sites, await movedTopics(sites.target), { sleep })) found.push(one.difference)
+  for await (const result of verifyMove(sites, await movedTopics(sites.target), { sleep }))
+    found.push(result.difference)
   return found
 }
 

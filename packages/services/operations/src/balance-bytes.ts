@@ -57,7 +57,7 @@ function bestSwap(layout: Layout, { from, to, minGain }: Pair): Swap | null {
   if (gap < 2 * minGain) return null
   const returned: (PartitionSlot | null)[] = to.replicas
     .list()
-    .filter((one) => layout.mayMove(one, to.id, from.id))
+    .filter((slot) => layout.mayMove(slot, to.id, from.id))
     .toSorted(bySize)
     .slice(0, MAX_TRIED)
   if (from.replicas.size > to.replicas.size) returned.unshift(null)

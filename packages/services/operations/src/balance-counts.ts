@@ -102,7 +102,7 @@ function shortestPath(from: BrokerSlot, { ascending, poorer, quantity, tried }: 
       for (let at: BrokerSlot | null = to; at !== null; at = before.get(at) ?? null) path.unshift(at)
       return path
     }
-  for (const one of before.keys()) tried.add(one)
+  for (const visited of before.keys()) tried.add(visited)
   return null
 }
 
@@ -119,11 +119,11 @@ function bestTransfer(from: BrokerSlot, to: BrokerSlot, quantity: Quantity): Par
   for (const [topic, partitions] of given.byTopic) {
     const lacking = partitions.length - taken.countOf(topic)
     if (lacking < bestLacking) continue
-    for (const one of partitions) {
-      const distance = Math.abs(one.bytes - wantedBytes)
+    for (const candidate of partitions) {
+      const distance = Math.abs(candidate.bytes - wantedBytes)
       const isBetter = lacking > bestLacking || distance < bestDistance
-      if (!isBetter || !quantity.mayTransfer(one, from, to)) continue
-      best = one
+      if (!isBetter || !quantity.mayTransfer(candidate, from, to)) continue
+      best = candidate
       bestLacking = lacking
       bestDistance = distance
     }

@@ -45,7 +45,7 @@ export async function readChangeRecords(
   const all: (ChangeRecord | null)[] = []
   for await (const batch of consumer.batches()) for (const record of batch) all.push(parseChangeRecord(record))
   // Sort by time, because nodes write concurrently and retry failed writes later.
-  const records = all.filter((one) => one !== null).sort((a, b) => Date.parse(a.time) - Date.parse(b.time))
+  const records = all.filter((change) => change !== null).sort((a, b) => Date.parse(a.time) - Date.parse(b.time))
   return { records, unreadable: all.length - records.length }
 }
 
@@ -60,9 +60,9 @@ function parseChangeRecord({ value }: ConsumedRecord): ChangeRecord | null {
 
 function isChange(given: unknown): given is Change {
   const { type, name, action, settings = [], partitions = [] } = (given ?? {}) as Partial<Change>
-  const areTexts = [type, name, action].every((one) => typeof one === 'string')
+  const areTexts = [type, name, action].every((field) => typeof field === 'string')
   return (
     areTexts &&
-    [settings, partitions].every((list) => Array.isArray(list) && list.every((one) => one instanceof Object))
+    [settings, partitions].every((list) => Array.isArray(list) && list.every((item) => item instanceof Object))
   )
 }

@@ -60,8 +60,8 @@ export async function viewCluster(admin: Admin): Promise<ClusterView> {
   ])
   const sizes = replicaSizes(logDirs)
   const running = new Set(brokers.filter(({ fenced }) => !fenced).map(({ id }) => id))
-  const begun = moving.map((one) => {
-    const move = plannedMove(one, sizes.get(partitionName(one)) ?? null)
+  const begun = moving.map((reassignment) => {
+    const move = plannedMove(reassignment, sizes.get(partitionName(reassignment)) ?? null)
     return { ...move, canEnd: move.to.every((id) => running.has(id)) }
   })
   const targets = new Map(begun.map((move) => [partitionName(move), move.canEnd ? move.to : move.replicas]))
@@ -122,7 +122,7 @@ export async function describePartitions(
     names.length === 0 ? [] : await admin.describeTopics(names, LONG_TIMEOUT).catch(succeededItems<TopicMetadata>)
   return new Map(
     topics.flatMap(({ name: topic, partitions }) =>
-      partitions.map((one) => [partitionName({ topic, partition: one.partition }), one]),
+      partitions.map((metadata) => [partitionName({ topic, partition: metadata.partition }), metadata]),
     ),
   )
 }
@@ -145,7 +145,7 @@ export function succeededItems<T>(error: unknown): T[] {
 
 /** Whether a broker is cordoned by the controller's definition: all its online directories are cordoned. */
 export function isCordoned(logDirs: readonly LogDir[], broker: number): boolean {
-  const own = logDirs.filter((one) => one.broker === broker)
+  const own = logDirs.filter((logDir) => logDir.broker === broker)
   return own.some(({ cordoned }) => cordoned) && own.every(({ cordoned, error }) => cordoned || error !== null)
 }
 

@@ -164,11 +164,11 @@ export class BrokerDisks {
 
 /** The log directory with this path. Throws if the broker has none. */
 export function findDisk(disks: readonly LogDir[], path: string): LogDir {
-  const disk = disks.find((one) => one.path === directoryPath(path))
+  const disk = disks.find((logDir) => logDir.path === directoryPath(path))
   if (disk !== undefined) return disk
   throw refusal(
     `Broker ${disks[0]?.broker} has no log directory ${path}.`,
-    `It has ${disks.map((one) => one.path).join(', ')}.`,
+    `It has ${disks.map((logDir) => logDir.path).join(', ')}.`,
   )
 }
 
@@ -210,7 +210,8 @@ export function planDiskDrain(disks: readonly LogDir[], path: string): readonly 
   return replicas.map(({ topic, partition, bytes }) => {
     const copy = future.get(partitionName({ topic, partition }))
     targets.sort((a, b) => b.freeBytes / (b.replicas + 1) - a.freeBytes / (a.replicas + 1))
-    const target = targets.find((one) => one.path === copy?.path) ?? targets.find(({ freeBytes }) => freeBytes > bytes)
+    const target =
+      targets.find((candidate) => candidate.path === copy?.path) ?? targets.find(({ freeBytes }) => freeBytes > bytes)
     if (target === undefined)
       throw refusal(
         `No other log directory of broker ${broker} has space for ${topic}-${partition} (${sizeText(bytes)}).`,
@@ -247,7 +248,7 @@ function locate(disks: readonly LogDir[], kind: 'current' | 'future'): Locations
     disks.flatMap(({ path, replicas }) =>
       replicas
         .filter(({ moving }) => moving === (kind === 'future'))
-        .map((one) => [partitionName(one), { path, bytes: one.bytes }] as const),
+        .map((replica) => [partitionName(replica), { path, bytes: replica.bytes }] as const),
     ),
   )
 }

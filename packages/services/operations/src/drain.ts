@@ -36,7 +36,7 @@ export function drainWarnings({ brokers }: Pick<ClusterView, 'brokers'>, { moves
  * complete replica.
  */
 function rejectLeaderless({ brokers, topics }: ClusterView, id: number): void {
-  if (brokers.some((one) => one.id === id && one.isRunning)) return
+  if (brokers.some((broker) => broker.id === id && broker.isRunning)) return
   const offline = topics.filter(({ partitions }) =>
     partitions.some(({ leader, replicas }) => leader < 0 && replicas.includes(id)),
   )
@@ -76,17 +76,17 @@ function hasHidden({ topics, logDirs }: Pick<ClusterView, 'topics' | 'logDirs'>,
 }
 
 function refusal({ brokers }: ClusterView, id: number, stuck: readonly StuckReplica[]): MillraceError {
-  const running = new Set(brokers.filter(({ isRunning }) => isRunning).map((one) => one.id))
+  const running = new Set(brokers.filter(({ isRunning }) => isRunning).map((broker) => broker.id))
   const refused = (message: string, fix: string): MillraceError =>
     new MillraceError('REQUEST_REFUSED', `Broker ${id} can't be drained: ${message}.`, { fix })
-  const lost = stuck.filter(({ replicas }) => !replicas.some((one) => running.has(one)))
+  const lost = stuck.filter(({ replicas }) => !replicas.some((replica) => running.has(replica)))
   if (lost.length > 0)
     return refused(
       `no running broker has the records of ${formatTopics(lost)}`,
       'Start the broker, or delete these topics if their records are lost.',
     )
   const stopped = brokers.find(
-    (one) => one.id !== id && !one.isRunning && stuck.some(({ replicas }) => replicas.includes(one.id)),
+    (broker) => broker.id !== id && !broker.isRunning && stuck.some(({ replicas }) => replicas.includes(broker.id)),
   )
   if (stopped !== undefined)
     return refused(

@@ -27,7 +27,7 @@ class MoveBatch {
     const targets = added.map((id) => this.targets.get(id) ?? { replicas: 0, bytes: 0 })
     const bytes = move.bytes ?? 0
     const isFull = targets.some(
-      (one) => one.replicas > 0 && (one.replicas >= GROUP_REPLICAS || one.bytes + bytes > GROUP_BYTES),
+      (load) => load.replicas > 0 && (load.replicas >= GROUP_REPLICAS || load.bytes + bytes > GROUP_BYTES),
     )
     if (isFull || (added.length === 0 && this.leaders >= GROUP_LEADERS)) return false
     if (added.length === 0) this.leaders++

@@ -191,9 +191,9 @@ export class Mover {
   private async copiedBytes(copying: readonly MovingPartition[], running: readonly number[]): Promise<number> {
     const targets = running.filter((id) => copying.some(({ added }) => added.includes(id)))
     const logDirs = await describeLogDirs(this.deps.client.admin, targets)
-    const mine = new Set(copying.flatMap((one) => one.added.map((id) => `${id}/${partitionName(one)}`)))
+    const mine = new Set(copying.flatMap((move) => move.added.map((id) => `${id}/${partitionName(move)}`)))
     return logDirs
-      .flatMap(({ broker, replicas }) => replicas.filter((one) => mine.has(`${broker}/${partitionName(one)}`)))
+      .flatMap(({ broker, replicas }) => replicas.filter((replica) => mine.has(`${broker}/${partitionName(replica)}`)))
       .reduce((sum, { bytes }) => sum + bytes, 0)
   }
 

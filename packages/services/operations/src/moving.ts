@@ -28,8 +28,8 @@ export async function awaitMoves(
   watch: (moving: readonly Reassignment[]) => Promise<void> | void = () => undefined,
 ): Promise<readonly MissedMove[]> {
   const targets = new Map(moves.map((move) => [partitionName(move), move.to]))
-  const isAwaited = (one: Reassignment): boolean =>
-    isSameSet(plannedMove(one, null).to, targets.get(partitionName(one)) ?? [])
+  const isAwaited = (reassignment: Reassignment): boolean =>
+    isSameSet(plannedMove(reassignment, null).to, targets.get(partitionName(reassignment)) ?? [])
   for (let polls = 0; ; polls++) {
     const all = await client.admin.reassignments(undefined, LONG_TIMEOUT)
     const moving = all.filter(isAwaited)
@@ -54,7 +54,9 @@ async function missedMoves(client: AdminClient, moves: readonly MoveTarget[]): P
     unconfirmed = unconfirmed.filter(isUnconfirmed)
   }
   const moving = await client.admin.reassignments(undefined, LONG_TIMEOUT)
-  const origins = new Map(moving.map((one) => [partitionName(one), plannedMove(one, null).replicas]))
+  const origins = new Map(
+    moving.map((reassignment) => [partitionName(reassignment), plannedMove(reassignment, null).replicas]),
+  )
   return unconfirmed
     .map((move) => ({
       ...move,

@@ -58,7 +58,9 @@ export async function cancelMoves(
   cancelled: (move: PlannedMove) => void = () => undefined,
 ): Promise<number> {
   // Do not look up partition sizes: they are not needed, and a broker that has just stopped would not report them.
-  const moves = (await admin.reassignments(undefined, LONG_TIMEOUT)).map((one) => plannedMove(one, null)).filter(meant)
+  const moves = (await admin.reassignments(undefined, LONG_TIMEOUT))
+    .map((reassignment) => plannedMove(reassignment, null))
+    .filter(meant)
   for (const move of moves) {
     const { topic, partition } = move
     await admin.reassign(topic, [{ partition, replicas: null }], LONG_TIMEOUT).catch((error: unknown) => {

@@ -34,7 +34,9 @@ async function unchangedNow({ admin }: AdminClient, moves: readonly PlannedMove[
     admin.reassignments(undefined, LONG_TIMEOUT),
     runningBrokers(admin),
   ])
-  const moving = new Map(reassignments.map((one) => [partitionName(one), plannedMove(one, null)]))
+  const moving = new Map(
+    reassignments.map((reassignment) => [partitionName(reassignment), plannedMove(reassignment, null)]),
+  )
   return moves.filter((move) => {
     const other = moving.get(partitionName(move))
     if (other?.to.every((id) => running.includes(id)) === true) return false

@@ -40,16 +40,16 @@ function moved({ brokers, partitions }: Case, { moves }: Plan): Case {
   const targets = new Map(moves.map((move) => [`${move.topic}-${move.partition}`, move.to]))
   return {
     brokers,
-    partitions: partitions.map((one) => ({
-      ...one,
-      replicas: targets.get(`${one.topic}-${one.partition}`) ?? one.replicas,
+    partitions: partitions.map((planned) => ({
+      ...planned,
+      replicas: targets.get(`${planned.topic}-${planned.partition}`) ?? planned.replicas,
     })),
   }
 }
 
 /** How many pairs of replicas of a partition share a rack. */
 function sharedRacks(brokers: readonly PlannedBroker[], replicas: readonly number[]): number {
-  const racks = replicas.map((id) => brokers.find((one) => one.id === id)?.rack ?? `none ${id}`)
+  const racks = replicas.map((id) => brokers.find((candidate) => candidate.id === id)?.rack ?? `none ${id}`)
   return racks.flatMap((rack, at) => racks.slice(at + 1).filter((other) => other === rack)).length
 }
 
@@ -67,9 +67,9 @@ function checkMoves({ brokers, partitions }: Case, plan: Plan): void {
     expect(sharedRacks(brokers, replicas)).toBeLessThanOrEqual(sharedRacks(brokers, before))
   }
   for (const load of plan.after) {
-    const replicas = after.filter((one) => one.replicas.includes(load.id))
+    const replicas = after.filter((planned) => planned.replicas.includes(load.id))
     expect(load.replicas).toBe(replicas.length)
-    expect(load.leaders).toBe(after.filter((one) => one.replicas[0] === load.id).length)
+    expect(load.leaders).toBe(after.filter((planned) => planned.replicas[0] === load.id).length)
     expect(load.bytes).toBe(replicas.reduce((sum, { bytes }) => sum + (bytes ?? 0), 0))
   }
 }
@@ -95,7 +95,7 @@ describe('a balance plan', () => {
 })
 
 const topic = (replicas: readonly (readonly number[])[], bytes: number | null = 1e9): readonly PlannedPartition[] =>
-  replicas.map((one, partition) => ({ topic: 't', partition, replicas: one, bytes }))
+  replicas.map((assigned, partition) => ({ topic: 't', partition, replicas: assigned, bytes }))
 
 describe('a balance plan for', () => {
   it('a new broker moves only its share', () => {
@@ -108,7 +108,7 @@ describe('a balance plan for', () => {
 
   it('brokers with equal replica counts evens out their sizes', () => {
     const large = topic([[1], [1], [1], [1]], 10e9)
-    const small = topic([[2], [2], [2], [2]], 1e9).map((one) => ({ ...one, topic: 'small' }))
+    const small = topic([[2], [2], [2], [2]], 1e9).map((planned) => ({ ...planned, topic: 'small' }))
     const plan = planBalance([broker(1), broker(2)], [...large, ...small])
     expect(plan.after).toEqual([
       { id: 1, replicas: 4, leaders: 4, bytes: 22e9 },

@@ -49,5 +49,5 @@ it.each([
   const brokers = racks.split('').map((rack, id): RackedBroker => ({ id, rack }))
   const partitions = Array.from({ length: 12 }, (_, partition) => ({ partition, factor: 2 }))
   const used = new ReplicaPlanner(brokers, brokers).distribute(partitions).flat()
-  expect(brokers.map(({ id }) => used.filter((one) => one === id).length)).toEqual(counts)
+  expect(brokers.map(({ id }) => used.filter((usedId) => usedId === id).length)).toEqual(counts)
 })

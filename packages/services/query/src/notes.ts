@@ -50,11 +50,11 @@ export class Gaps {
   }
 
   get notes(): readonly ResultNote[] {
-    return Array.from(this.counted.values(), (one) => ({
-      kind: one.gap.kind,
-      message: formatMessage(one),
-      topic: one.first.topic,
-      ...(one.gap.kind !== 'inexact' && { count: one.count }),
+    return Array.from(this.counted.values(), (counted) => ({
+      kind: counted.gap.kind,
+      message: formatMessage(counted),
+      topic: counted.first.topic,
+      ...(counted.gap.kind !== 'inexact' && { count: counted.count }),
     }))
   }
 }

@@ -28,7 +28,7 @@ beforeAll(async () => {
   const registry = schemaRegistry({ url: cluster.registry })
   decode = new RecordDecoder({ registry })
   await using producer = cluster.client.producer({ value: registry.jsonText({ type: 'PROTOBUF', schema: SCHEMA }) })
-  await producer.sendAll([ORDER, { orderId: 1 }].map((one) => ({ topic: 'orders', value: JSON.stringify(one) })))
+  await producer.sendAll([ORDER, { orderId: 1 }].map((order) => ({ topic: 'orders', value: JSON.stringify(order) })))
 })
 afterAll(() => cluster.close())
 

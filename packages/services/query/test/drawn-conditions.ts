@@ -131,14 +131,14 @@ export function drawComparison(random: SeededRandom, { name, sql, of, literal }:
   const list = Array.from({ length: oneOf(random, [1, 2, 9]) }, () => literal(random))
   const [sign, holds] = oneOf(random, SIGNS)
   const not = random.below(3) === 0 ? 'not ' : ''
-  const other = OPERANDS.find((one) => one.name === { amount: 'price', at: 'time' }[name])
+  const other = OPERANDS.find((candidate) => candidate.name === { amount: 'price', at: 'time' }[name])
   const when = (text: string, test: (value: bigint, sample: Sample) => boolean | null): Condition => ({
     sql: text,
     fits: (sample) => (of(sample) === null ? null : test(of(sample) as bigint, sample)),
   })
-  const beside = (one: Operand): Condition =>
-    when(`${one.sql} ${sign} ${sql}`, (value, sample) =>
-      one.of(sample) === null ? null : holds(one.of(sample) as bigint, value),
+  const beside = (counterpart: Operand): Condition =>
+    when(`${counterpart.sql} ${sign} ${sql}`, (value, sample) =>
+      counterpart.of(sample) === null ? null : holds(counterpart.of(sample) as bigint, value),
     )
   return oneOf(random, [
     when(`${sql} ${sign} ${first}`, (value) => holds(value, a)),

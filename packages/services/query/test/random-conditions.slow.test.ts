@@ -104,9 +104,9 @@ const CLAUSES: Readonly<Record<string, (condition: string) => string>> = {
 
 /** Builds the checks that compare records with each other, such as `min`, `group by` and joins. */
 function checksOf({ name, sql, of }: Operand, all: readonly Sample[]): readonly Check[] {
-  const known = all.filter((one) => of(one) !== null)
+  const known = all.filter((sample) => of(sample) !== null)
   const sorted = known.toSorted((a, b) => Number((of(a) as bigint) - (of(b) as bigint)))
-  const like = (others: readonly Sample[]) => known.filter((one) => others.some((other) => of(other) === of(one)))
+  const like = (others: readonly Sample[]) => known.filter((sample) => others.some((other) => of(other) === of(sample)))
   const early = known.filter(({ offset }) => offset < 5)
   const values = `(select offset, ${sql} as v from t where ${sql} is not null)`
   const checks: readonly (readonly [string, string, readonly Sample[]])[] = [
@@ -121,7 +121,7 @@ function checksOf({ name, sql, of }: Operand, all: readonly Sample[]): readonly 
     [
       'group by',
       `select min(offset) as offset from ${values} group by v`,
-      known.filter((one) => like([one])[0] === one),
+      known.filter((sample) => like([sample])[0] === sample),
     ],
     [
       'join',
@@ -149,7 +149,7 @@ async function asked(topic: string, checks: readonly Check[]): Promise<readonly 
 }
 
 /** Runs a condition in a simple statement, the only kind to which predicate pushdown applies. */
-async function askedPlainly(topic: string, condition: string): Promise<string> {
+async function queryWithPushdown(topic: string, condition: string): Promise<string> {
   const sql = `select offset from "${topic}" where ${condition}`
   const { rows } = await runQuery(cluster.client, sql, { decode: new RecordDecoder({ registry }) })
   return offsetsOf(rows.map(([offset]) => ({ offset: Number(offset) })))
@@ -179,20 +179,20 @@ it.each(Array.from({ length: 3 * inject('depth') }, (_, at) => FIRST + at))(
     const judge = ({ kind, text, expected }: Check, found: string | undefined): void => {
       if (found !== offsetsOf(expected)) wrong.push(`${kind}: ${text} finds [${found}], not [${offsetsOf(expected)}]`)
     }
-    const fitting = ({ fits }: Condition) => samples.filter((one) => fits(one) === true)
+    const fitting = ({ fits }: Condition) => samples.filter((sample) => fits(sample) === true)
     const conditions = Array.from({ length: 40 }, () => drawCondition(random, 2))
     const checks = [
-      ...conditions.map((one) => {
+      ...conditions.map((tested) => {
         const [kind, position] = oneOf(random, Object.entries(CLAUSES))
-        return { kind, text: position(one.sql), expected: fitting(one) }
+        return { kind, text: position(tested.sql), expected: fitting(tested) }
       }),
       ...OPERANDS.flatMap((operand) => checksOf(operand, samples)),
     ]
     for (const [at, found] of (await asked(topic, checks)).entries()) judge(checks[at] as Check, found)
     const plain = drawComparison(random, oneOf(random, OPERANDS))
-    judge({ kind: 'plain', text: plain.sql, expected: fitting(plain) }, await askedPlainly(topic, plain.sql))
-    for (const one of conditions)
-      judge({ kind: 'search', text: one.sql, expected: fitting(one) }, await searched(topic, one.sql))
+    judge({ kind: 'plain', text: plain.sql, expected: fitting(plain) }, await queryWithPushdown(topic, plain.sql))
+    for (const tested of conditions)
+      judge({ kind: 'search', text: tested.sql, expected: fitting(tested) }, await searched(topic, tested.sql))
     for (const text of NAMES)
       judge(
         { kind: 'text', text, expected: samples.filter(({ fields }) => fields?.name === text) },
@@ -217,6 +217,6 @@ it('SQL shows a record as it is decoded, and says that its arithmetic rounds', a
     { decode },
   )
   const decoded = await decode.decodeAll(records)
-  expect(rows.map(([value]) => value)).toEqual(decoded.map((one) => one.decoded.value?.text ?? null))
+  expect(rows.map(([value]) => value)).toEqual(decoded.map((entry) => entry.decoded.value?.text ?? null))
   expect(notes.find(({ kind }) => kind === 'inexact')?.message).toMatch(/^The field amount has decimals/)
 })

@@ -90,7 +90,7 @@ export class Payloads {
     if (highWatermark <= offset || wholeBatchBytes(bytes, 0) <= 0)
       throw new KafkaError(ErrorCode.OFFSET_NOT_AVAILABLE, `topic ${topic} offset ${offset}`)
     const records = decode(bytes, offset)
-    const size = records.reduce((sum, one) => sum + contentBytes(one) + RECORD_OVERHEAD_BYTES, bytes.length)
+    const size = records.reduce((sum, record) => sum + contentBytes(record) + RECORD_OVERHEAD_BYTES, bytes.length)
     this.evict(Math.max(0, CACHE_BYTES - size))
     for (const record of records) this.cached.set(record.offset, record)
     this.fetches.push({ records, bytes: size })

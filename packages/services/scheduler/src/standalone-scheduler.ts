@@ -146,7 +146,7 @@ export class StandaloneScheduler {
     const topics = new Map((await this.deps.client.admin.listTopics()).map((topic) => [topic.name, topic]))
     for (const topic of topics.values()) refuseIfHosted(topic)
     // The schedule of a deleted topic is still served, so that its records become dead letters.
-    const names = [...this.patterns.filter((one) => !one.endsWith('*')), ...topics.keys()]
+    const names = [...this.patterns.filter((pattern) => !pattern.endsWith('*')), ...topics.keys()]
     const targets = new Set(names.map((name) => scheduleTarget(name) ?? name).filter((name) => this.matches(name)))
     for (const [target, { scheduler }] of this.served)
       if (!targets.has(target) && this.served.delete(target)) void scheduler?.close()

@@ -46,7 +46,7 @@ function checkDecisions(
   for (const name of new Set(incarnations.map((incarnation) => incarnation.name))) {
     const all = incarnations.filter((incarnation) => incarnation.name === name)
     const requests = (asked: string): Operation[] =>
-      history.filter((one) => one.topic === name && one.asked === asked && one.outcome !== 'fail')
+      history.filter((request) => request.topic === name && request.asked === asked && request.outcome !== 'fail')
     const created = all.map(({ id, mark, createdUs }) => ({ id, mark, what: 'created', atUs: createdUs }))
     match(created, requests('create-topic'), findings)
     const deleted = all.map(({ id, deletedUs }) => ({ id, what: 'deleted', atUs: deletedUs }))
@@ -70,15 +70,15 @@ interface Decision {
  * checked separately: if both matchings exist, so does a combined matching.
  */
 function match(decisions: readonly Decision[], requests: readonly Operation[], findings: Findings): void {
-  const canMatch = ({ id, atUs, mark }: Decision, one: Operation): boolean =>
-    (one.topicId ?? id) === id && one.mark === mark && one.invokedUs <= atUs && atUs <= deadlineUs(one)
+  const canMatch = ({ id, atUs, mark }: Decision, request: Operation): boolean =>
+    (request.topicId ?? id) === id && request.mark === mark && request.invokedUs <= atUs && atUs <= deadlineUs(request)
   const unrequested = findUnmatched(decisions, requests, canMatch)
   if (unrequested !== undefined) {
     const { id, what, atUs } = unrequested
     findings.add(
       'unasked-decision',
       `topic ${id} was ${what} at ${(atUs / 1e6).toFixed(6)} s, but each request for that was rejected or had ${what} another one`,
-      ...requests.filter((one) => canMatch(unrequested, one)).slice(0, 3),
+      ...requests.filter((request) => canMatch(unrequested, request)).slice(0, 3),
     )
   }
   const acknowledged = requests.filter(({ outcome }) => outcome === 'ok')
@@ -93,18 +93,18 @@ function findUnmatched<A, B>(
   canMatch: (one: A, partner: B) => boolean,
 ): A | undefined {
   const given = new Map<B, A>()
-  const assign = (one: A, tried: Set<B>): boolean => {
+  const assign = (item: A, tried: Set<B>): boolean => {
     for (const partner of partners) {
-      if (tried.has(partner) || !canMatch(one, partner)) continue
+      if (tried.has(partner) || !canMatch(item, partner)) continue
       tried.add(partner)
       const other = given.get(partner)
       if (other !== undefined && !assign(other, tried)) continue
-      given.set(partner, one)
+      given.set(partner, item)
       return true
     }
     return false
   }
-  return ones.find((one) => !assign(one, new Set()))
+  return ones.find((item) => !assign(item, new Set()))
 }
 
 /** Returns the latest time at which a request can have taken effect. There is no limit if its outcome is unknown. */
@@ -121,7 +121,7 @@ function checkRecords(
   findings: Findings,
 ): void {
   const sends = new Map<string, Operation>()
-  for (const one of history) if (one.kind === 'send') for (const { value } of one.values) sends.set(value, one)
+  for (const entry of history) if (entry.kind === 'send') for (const { value } of entry.values) sends.set(value, entry)
   const homes = new Map<string, Operation>()
   for (const poll of history) {
     const { kind, topicId } = poll
@@ -172,10 +172,10 @@ function checkOffsets(
   findings: Findings,
 ): void {
   const byPartition = new Map<string, Operation[]>()
-  for (const one of history) {
-    if (one.kind !== 'commit' && one.kind !== 'committed') continue
-    const assign = `${logName(one)} of ${one.group}`
-    appendTo(byPartition, assign, one)
+  for (const operation of history) {
+    if (operation.kind !== 'commit' && operation.kind !== 'committed') continue
+    const assign = `${logName(operation)} of ${operation.group}`
+    appendTo(byPartition, assign, operation)
   }
   for (const operations of byPartition.values()) {
     const commits = operations.filter(({ kind }) => kind === 'commit')

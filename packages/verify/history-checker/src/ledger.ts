@@ -47,7 +47,7 @@ export class Ledger {
   /** Counts the transactions by outcome, for the report's coverage of rare paths. */
   pathCounts(): Readonly<Record<string, number>> {
     const count = (outcome: TransactionOutcome): number =>
-      this.transactions.filter((one) => one.outcome === outcome && one.writes.length > 0).length
+      this.transactions.filter((transaction) => transaction.outcome === outcome && transaction.writes.length > 0).length
     return {
       'transaction committed': count('committed'),
       'transaction aborted': count('aborted'),

@@ -53,8 +53,8 @@ const LOOKUP: Operation = {
 
 /** Parses values with their offsets, such as `a@0 b@1`. */
 function values(text: string): Operation['values'] {
-  return text.split(' ').map((one) => {
-    const [value = '', offset = '-1'] = one.split('@')
+  return text.split(' ').map((word) => {
+    const [value = '', offset = '-1'] = word.split('@')
     return { value, offset: Number(offset) }
   })
 }

@@ -62,7 +62,7 @@ describe('requests to the controller', () => {
       request('create-topic', 595, { mark, outcome })
     const brokenBy = (...more: readonly Operation[]): readonly string[] =>
       checkIncarnations([{ ...create, mark: '1' }, remove, marked('2', 'info'), ...more], incarnations).map(
-        (one) => one.invariant,
+        (violation) => violation.invariant,
       )
     expect(brokenBy(marked('3', 'info'))).toEqual([])
     // The unanswered request cannot explain the topic, because it has a different mark.

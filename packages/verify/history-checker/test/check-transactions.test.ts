@@ -28,7 +28,7 @@ describe('the checks of transactions', () => {
       ...(['committed', 'unknown'] as const).map((outcome) => ledger(outcome, [FIRST], [SECOND])),
       ...(['aborted', 'open', 'unknown'] as const).map((outcome) => ledger(outcome, [], [])),
     ]
-    for (const one of good) expect(() => checkTransactions(one)).not.toThrow()
+    for (const valid of good) expect(() => checkTransactions(valid)).not.toThrow()
   })
 
   test.each([

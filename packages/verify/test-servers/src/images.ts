@@ -84,6 +84,6 @@ const IMAGES: Readonly<Record<ServerName, () => Omit<Image, 'name'>>> = {
 
 /** Looks up a server's image. The names are in `images.txt`, so that `scripts/setup/servers` can pull them. */
 export function findImage(server: ServerName): Image {
-  const line = readLines('images.txt').find((one) => one.startsWith(`${server} `)) ?? ''
+  const line = readLines('images.txt').find((entry) => entry.startsWith(`${server} `)) ?? ''
   return { name: line.slice(server.length + 1), ...IMAGES[server]() }
 }

@@ -32,13 +32,13 @@ export async function outdatedProfiles(fixture: Fixture, from: number): Promise<
 async function fetchOld(fixture: Fixture): Promise<void> {
   const { contents } = fixture
   for (const offset of samples(contents)) {
-    const old = (await fixture.fetch(HISTORY, offset)).records.filter((one) => one.offset < contents.historyEnd)
+    const old = (await fixture.fetch(HISTORY, offset)).records.filter((record) => record.offset < contents.historyEnd)
     const expected = Array.from({ length: Math.max(1, old.length) }, (_, at) => offset + at)
-    const found = old.map((one) => [one.offset, one.timestamp, textOf(one.value)])
+    const found = old.map((record) => [record.offset, record.timestamp, textOf(record.value)])
     expectSame(
       `history from ${offset}`,
       found,
-      expected.map((one) => [one, contents.timeOf(one), String(one)]),
+      expected.map((position) => [position, contents.timeOf(position), String(position)]),
     )
   }
   for (const offset of [FIRST_OFFSET, contents.cleanedEnd - 500]) await outdatedProfiles(fixture, offset)
@@ -106,7 +106,9 @@ async function describeProducers(fixture: Fixture): Promise<void> {
   const { transactions } = fixture.contents
   const { topics } = await fixture.ask(DescribeProducersApi, 0, { topics: [{ name: PAYMENTS, partitionIndexes: [0] }] })
   const { activeProducers, errorMessage } = expectSuccess('DescribeProducers', topics[0]?.partitions[0])
-  const old = activeProducers.filter((one) => one.producerId < transactions && one.currentTxnStartOffset === -1)
+  const old = activeProducers.filter(
+    (producer) => producer.producerId < transactions && producer.currentTxnStartOffset === -1,
+  )
   const distinct = new Set(old.map(({ producerId }) => producerId)).size
   // An error message means that the list was truncated. The list may also include the benchmark's own producer.
   const expected = errorMessage === null ? transactions : Math.max(1, activeProducers.length - 1, old.length)

@@ -38,7 +38,7 @@ type Row = readonly [name: string, cell: (run: AgedRun) => string]
 
 function ofStart(phase: Phase, cell: (usage: Usage, wallMs: number) => string): Row[1] {
   return ({ steps }) => {
-    const start = steps.find((one) => one.phase === phase)
+    const start = steps.find((step) => step.phase === phase)
     if (start === undefined || start.failure !== null || start.usage === null) return 'fails'
     return cell(start.usage, start.wallMs)
   }
@@ -52,7 +52,7 @@ function startRows(phase: Phase): Row[] {
 }
 
 /** Builds a table cell from the largest value of `field` among the successful steps. */
-function ofLargest(field: 'stallMs' | 'peakBytes', cell: (value: number, step: string) => string): Row[1] {
+function largestCell(field: 'stallMs' | 'peakBytes', cell: (value: number, step: string) => string): Row[1] {
   const valueOf = ({ usage }: Measurement): number => usage?.[field] ?? 0
   return ({ steps }) => {
     const [largest] = steps.filter(({ failure }) => failure === null).sort((a, b) => valueOf(b) - valueOf(a))
@@ -67,8 +67,8 @@ const SUMMARY: readonly Row[] = [
   ...startRows('after a kill'),
   ['… of a partition that was being written', ofStart('after a kill', (usage) => mebibytes(bytesReadOfWritten(usage)))],
   ['… if its timestamps do not rise', ofStart('after a kill', (usage) => mebibytes(bytesReadOfFuture(usage)))],
-  ['longest stall', ofLargest('stallMs', (ms, step) => `${count(ms)} ms (${step})`)],
-  ['most memory', ofLargest('peakBytes', mebibytes)],
+  ['longest stall', largestCell('stallMs', (ms, step) => `${count(ms)} ms (${step})`)],
+  ['most memory', largestCell('peakBytes', mebibytes)],
   ['failed steps', ({ steps }) => `${steps.filter(({ failure }) => failure !== null).length} of ${steps.length}`],
 ]
 
@@ -76,7 +76,7 @@ const SUMMARY: readonly Row[] = [
 function stepCell(name: string, { steps }: AgedRun): string {
   const same = steps.filter(({ step }) => step === name)
   if (same.length === 0) return 'not run'
-  const failure = same.find((one) => one.failure !== null)?.failure
+  const failure = same.find((measured) => measured.failure !== null)?.failure
   if (typeof failure === 'string') return failure.replaceAll('|', '/').slice(0, 160)
   const max = (field: 'cpuMs' | 'stallMs'): number => Math.max(...same.map(({ usage }) => usage?.[field] ?? 0))
   return `${count(max('stallMs'))} ms of ${seconds(max('cpuMs'))}`

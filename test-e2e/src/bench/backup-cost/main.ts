@@ -78,7 +78,7 @@ async function load(client: Client, durationMs: number, into: Samples): Promise<
     for (let count = 0; performance.now() < startMs + durationMs; await sleep(10)) {
       const beganMs = performance.now()
       const records = [record(count++), record(count++)]
-      await transactional.transaction((tx) => Promise.all(records.map((one) => tx.send(one))))
+      await transactional.transaction((tx) => Promise.all(records.map((record) => tx.send(record))))
       into.transactions.push(performance.now() - beganMs)
     }
   }

@@ -51,7 +51,7 @@ export function largestRequests(api: Api, version: number, known: Known, sizes: 
       // Estimate the bytes per element from a hundred elements, to keep the request within the frame size.
       const perElement = (bytesWith(101) - bytesWith(1)) / 100
       // Each element also contains one element of every nested list.
-      const inner = lists.filter((one) => one.startsWith(`${list}.`)).length
+      const inner = lists.filter((nested) => nested.startsWith(`${list}.`)).length
       const count = Math.min(
         Math.floor((sizes.elements - lists.length) / (1 + inner)),
         Math.floor((sizes.bytes - 40_000) / perElement),

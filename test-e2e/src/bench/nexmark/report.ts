@@ -40,10 +40,10 @@ function medians(rounds: readonly Measurement[]): Figures {
   const median = (of: (one: Measurement) => number): number =>
     rounds.map(of).sort((a, b) => a - b)[rounds.length >> 1] ?? Number.NaN
   return {
-    eventsPerSecond: median((one) => one.eventsPerSecond),
-    eventsPerCore: median((one) => one.eventsPerCore),
-    compilerShare: median((one) => one.compilerShare),
-    peakMegabytes: median((one) => one.peakMegabytes),
+    eventsPerSecond: median((measurement) => measurement.eventsPerSecond),
+    eventsPerCore: median((measurement) => measurement.eventsPerCore),
+    compilerShare: median((measurement) => measurement.compilerShare),
+    peakMegabytes: median((measurement) => measurement.peakMegabytes),
     isRight: rounds.every(({ isRight }) => isRight),
   }
 }

@@ -53,7 +53,9 @@ export class AdminLoad {
   ): void {
     const cluster = this.#cluster
     const sentUs = cluster.nowUs
-    const usable = cluster.brokers.filter((one) => one.state === 'running' && one.isServing && one.isConnected)
+    const usable = cluster.brokers.filter(
+      (candidate) => candidate.state === 'running' && candidate.isServing && candidate.isConnected,
+    )
     const broker = (usable[this.#turn++ % usable.length] ?? cluster.brokers[0]) as StubBroker
     broker.forward(request, (response) => {
       this.longestUs = Math.max(this.longestUs, cluster.nowUs - sentUs)

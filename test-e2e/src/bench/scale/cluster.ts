@@ -173,8 +173,10 @@ export class Cluster {
   /** Whether these brokers are unfenced and all ISR expansions are done. */
   hasRejoined(brokers: readonly StubBroker[]): boolean {
     return (
-      brokers.every((one) => one.isServing && one.isConnected && this.#unfenced.get(one.id) === one.incarnationId) &&
-      this.brokers.every((one) => !one.isReachable || !(one.isAltering || this.#expansions.has(one.id)))
+      brokers.every(
+        (broker) => broker.isServing && broker.isConnected && this.#unfenced.get(broker.id) === broker.incarnationId,
+      ) &&
+      this.brokers.every((broker) => !broker.isReachable || !(broker.isAltering || this.#expansions.has(broker.id)))
     )
   }
 

@@ -211,7 +211,9 @@ class Node {
   ask<R>(groupId: string, request: GroupCall<R>['request']): R[] {
     const responses: R[] = []
     const failed = (error: ErrorCode): void => assert(false, `a request of ${groupId} failed with ${error}`)
-    this.timed(() => this.coordinator.submit<R>({ groupId, request, completed: (one) => responses.push(one), failed }))
+    this.timed(() =>
+      this.coordinator.submit<R>({ groupId, request, completed: (response) => responses.push(response), failed }),
+    )
     return responses
   }
 

@@ -18,11 +18,11 @@ export class IsrExpansions {
     return (this.#due.get(leader)?.size ?? 0) > 0
   }
 
-  check(one: PartitionImage | null): void {
-    if (one === null || one.leader === -1 || this.#joining(one).length === 0) return
-    let topics = this.#due.get(one.leader)
-    if (topics === undefined) this.#due.set(one.leader, (topics = new Map()))
-    topics.set(one.topicId, (topics.get(one.topicId) ?? new Set<number>()).add(one.partition))
+  check(state: PartitionImage | null): void {
+    if (state === null || state.leader === -1 || this.#joining(state).length === 0) return
+    let topics = this.#due.get(state.leader)
+    if (topics === undefined) this.#due.set(state.leader, (topics = new Map()))
+    topics.set(state.topicId, (topics.get(state.topicId) ?? new Set<number>()).add(state.partition))
   }
 
   /** Rechecks partitions that have changed or whose AlterPartition request has completed. */
@@ -46,9 +46,9 @@ export class IsrExpansions {
     return items
   }
 
-  #itemOf(one: PartitionImage): AlterPartitionItem {
-    const { topicId, partition, leaderEpoch, partitionEpoch } = one
-    const isr = [...one.isr, ...this.#joining(one)].map((brokerId) => ({
+  #itemOf(state: PartitionImage): AlterPartitionItem {
+    const { topicId, partition, leaderEpoch, partitionEpoch } = state
+    const isr = [...state.isr, ...this.#joining(state)].map((brokerId) => ({
       brokerId,
       brokerEpoch: this.#image.brokers.get(brokerId)?.epoch ?? -1,
     }))

@@ -104,7 +104,7 @@ export class Meter {
       ['broker CPU', max(brokers, 'cpuUs')],
       ['timeouts and round trips', (nowUs - this.#busySinceUs) / 3],
     ]
-    return busyUs.reduce((busiest, one) => (one[1] > busiest[1] ? one : busiest))[0]
+    return busyUs.reduce((busiest, resource) => (resource[1] > busiest[1] ? resource : busiest))[0]
   }
 
   #watch(): void {

@@ -51,14 +51,14 @@ function decisionTable(decisions: Results['decisions']): string {
       'metadata in each node',
       'per partition',
     ],
-    decisions.map((one) => [
-      sizeName(one),
-      one.revision,
-      describeFencing(one.oneFenced),
-      describeFencing(one.thirdFenced),
-      duration(one.takeoverMs),
-      bytes(one.imageBytes),
-      `${figure(one.imageBytes / one.partitions)} B`,
+    decisions.map((result) => [
+      sizeName(result),
+      result.revision,
+      describeFencing(result.oneFenced),
+      describeFencing(result.thirdFenced),
+      duration(result.takeoverMs),
+      bytes(result.imageBytes),
+      `${figure(result.imageBytes / result.partitions)} B`,
     ]),
   )
 }

@@ -104,7 +104,7 @@ export class SharedImage {
 
   /** Builds the leader counts. Call this once, after `load`. */
   countLeaders(): void {
-    for (const topic of this.image.topics.values()) for (const one of topic.partitions) this.#setLeader(one)
+    for (const topic of this.image.topics.values()) for (const partition of topic.partitions) this.#setLeader(partition)
   }
 
   /** Applies the entries as one message from the controller, and returns what each of them changed. */

@@ -74,7 +74,7 @@ const number = (value: number): string => Math.round(value).toLocaleString('en-U
 const row = (name: string, cell: (result: Result) => string): string[] => [name, ...systems.map(cell)]
 const latenessText = ({ medianMs, p99Ms, maxMs }: Lateness): string => [medianMs, p99Ms, maxMs].map(number).join(' / ')
 const faults = (all: readonly Lateness[]): number[] =>
-  (['early', 'missing', 'duplicates'] as const).map((kind) => all.reduce((sum, one) => sum + one[kind], 0))
+  (['early', 'missing', 'duplicates'] as const).map((kind) => all.reduce((sum, lateness) => sum + lateness[kind], 0))
 const table = markdownTable(
   ['Measure', ...systems.map(({ name }) => name)],
   [

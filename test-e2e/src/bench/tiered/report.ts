@@ -46,15 +46,15 @@ export function report({ written, idle, replays }: Results): string {
     ((1e9 * traffic.requests) / bytes).toFixed(0),
     sizeText((1e9 * traffic.bytes) / bytes),
   ]
-  const speeds = replays.map((one) => [
-    nameOf(one),
-    one.isEqual ? 'equal' : 'DIFFERENT',
-    speedText(speedOf(one)),
-    ...times(one.latency),
+  const speeds = replays.map((replay) => [
+    nameOf(replay),
+    replay.isEqual ? 'equal' : 'DIFFERENT',
+    speedText(speedOf(replay)),
+    ...times(replay.latency),
   ])
   const reads = replays
     .filter(({ source }) => source === 'bucket')
-    .map((one) => [`Read by ${one.client}`, ...perGb(one)])
+    .map((replay) => [`Read by ${replay.client}`, ...perGb(replay)])
   return [
     `Wrote ${sizeText(written.bytes)} at ${speedText(speedOf(written))}, in segments of ${sizeText(written.segmentBytes)}.`,
     `The topic took at most ${sizeText(written.peakLocalBytes)} of a broker's disk, and ${sizeText(written.finalLocalBytes)} in the end.`,

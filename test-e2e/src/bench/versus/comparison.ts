@@ -172,7 +172,9 @@ export class Comparison {
    * window.
    */
   private async warmUp(players: readonly Player[], mostMs: number): Promise<number> {
-    const cold = new Set(players.filter((one) => one === players.find(({ cluster }) => cluster === one.cluster)))
+    const cold = new Set(
+      players.filter((candidate) => candidate === players.find(({ cluster }) => cluster === candidate.cluster)),
+    )
     const play = async (player: Player, seconds: number): Promise<void> => {
       await this.turn(player, async () => {
         const window = await player.cluster.favorCompilers(() => player.cluster.window(seconds))

@@ -86,7 +86,7 @@ function chosen<T>(
   const names = values[option]?.split(',') ?? known
   const unknown = names.find((name) => !known.includes(name))
   if (unknown !== undefined) throw new Error(`--${option} ${unknown}: use some of ${known.join(', ')}`)
-  return all.filter((one) => names.includes(nameOf(one)))
+  return all.filter((item) => names.includes(nameOf(item)))
 }
 
 function positive(option: string, text: string): number {

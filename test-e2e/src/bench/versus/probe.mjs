@@ -38,7 +38,7 @@ const COMMANDS = {
     setFlagsFromString('--trace-opt')
     const grown = getHeapStatistics().used_heap_size - usedAtStart
     const freed = ({ beforeGC, afterGC }) => beforeGC.heapStatistics.usedHeapSize - afterGC.heapStatistics.usedHeapSize
-    return collections.stop().statistics.reduce((sum, one) => sum + freed(one), grown)
+    return collections.stop().statistics.reduce((sum, collection) => sum + freed(collection), grown)
   },
   async profile() {
     const { Session } = await import('node:inspector/promises')

@@ -131,11 +131,14 @@ function ramp(size: string, results: readonly Result[]): string {
   if (ramped.length === 0) return ''
   const rates = new Set(ramped.flatMap(rampSteps).map(({ rate }) => rate))
   const latency = (result: Result, rate: number): string => {
-    const step = rampSteps(result).find((one) => one.rate === rate)
+    const step = rampSteps(result).find((candidate) => candidate.rate === rate)
     if (step === undefined) return NONE
     return isComparable(result, step) ? figure(step.p99Ms) : ''
   }
-  const rows = Array.from(rates, (rate) => [`${figure(rate)} records/s`, ...ramped.map((one) => latency(one, rate))])
+  const rows = Array.from(rates, (rate) => [
+    `${figure(rate)} records/s`,
+    ...ramped.map((system) => latency(system, rate)),
+  ])
   const highest = [`Highest rate within ${LIMIT_MS} ms`, ...ramped.map(highestRateCell)]
   return markdownTable([`${size}: p99 latency (ms)`, ...ramped.map(versionedName)], [...rows, highest])
 }

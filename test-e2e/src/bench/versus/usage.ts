@@ -34,7 +34,8 @@ export function meter(nodes: readonly NodeProcess[]): () => Usage {
   const before = nodes.map(totalsOf)
   return () => {
     const after = nodes.map(totalsOf)
-    const used = (name: keyof Totals): number => sum(after.map((one, at) => one[name] - (before[at]?.[name] ?? 0)))
+    const used = (name: keyof Totals): number =>
+      sum(after.map((totals, at) => totals[name] - (before[at]?.[name] ?? 0)))
     return {
       cpuMs: used('cpuMs') - used('javaCompilerMs'),
       // Take the lower of two overestimates for V8: its worker threads also collect garbage, and its trace includes

@@ -88,8 +88,9 @@ const ALLOWED: readonly Allowed[] = [
     sentence: 'A client that leaves before it has joined does not start a rebalance.',
     changesState: true,
     matches: (step, kafka, millrace, earlier) =>
-      [...earlier, { ...step, answer: millrace }].some((one, at) => leavesBeforeJoining(one, earlier.slice(0, at))) &&
-      rebalancesOnlyInKafka(kafka, millrace, step.action),
+      [...earlier, { ...step, answer: millrace }].some((request, at) =>
+        leavesBeforeJoining(request, earlier.slice(0, at)),
+      ) && rebalancesOnlyInKafka(kafka, millrace, step.action),
   },
   {
     sentence: 'A new coordinator goes on with the rebalance of a classic group that was left, or has static members.',
@@ -107,7 +108,7 @@ const ALLOWED: readonly Allowed[] = [
       'A classic group continues an empty one of the newer protocol. In Kafka it has no protocol type before a member joins, and begins with generation 1.',
     changesState: true,
     matches: ({ action }, kafka, millrace, earlier) =>
-      earlier.some((one) => one.action === 'consumerJoin' && one.answer.startsWith('{memberId=')) &&
+      earlier.some((request) => request.action === 'consumerJoin' && request.answer.startsWith('{memberId=')) &&
       (action === 'join'
         ? kafka.startsWith('{generationId=1 ') && millrace.replace(/^\{generationId=\d+ /, '{generationId=1 ') === kafka
         : /^(describeGroup|listGroups)$/.test(action) &&
@@ -308,5 +309,5 @@ function withoutTarget(text: string): string {
 }
 
 export function allowedFor(step: Step, kafka: string, millrace: string, earlier: readonly Answered[]): Allowed | null {
-  return ALLOWED.find((one) => one.matches(step, kafka, millrace, earlier)) ?? null
+  return ALLOWED.find((allowed) => allowed.matches(step, kafka, millrace, earlier)) ?? null
 }

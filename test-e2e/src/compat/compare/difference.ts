@@ -87,7 +87,7 @@ export function judge(steps: readonly Step[], kafka: readonly string[], millrace
   for (const [at, step] of steps.entries()) {
     const [theirs, ours] = [kafka[at] as string, millrace[at] as string]
     if (theirs === ours) continue
-    const earlier = steps.slice(0, at).map((one, index) => ({ ...one, answer: kafka[index] as string }))
+    const earlier = steps.slice(0, at).map((previous, index) => ({ ...previous, answer: kafka[index] as string }))
     const known = allowedFor(step, theirs, ours, earlier)
     if (known === null) {
       const end = at + 1

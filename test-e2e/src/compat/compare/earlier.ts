@@ -26,17 +26,18 @@ export function hasDroppedAssignor(earlier: readonly Answered[]): boolean {
   const namesOne = ({ chosen }: Answered): boolean => typeof chosen['assignor'] === 'string'
   return joins.some(
     (join, at) =>
-      !namesOne(join) && joins.slice(0, at).some((one) => one.chosen['slot'] === join.chosen['slot'] && namesOne(one)),
+      !namesOne(join) &&
+      joins.slice(0, at).some((previous) => previous.chosen['slot'] === join.chosen['slot'] && namesOne(previous)),
   )
 }
 
 /** Whether a client leaves after receiving a member ID but before completing its join. */
 export function leavesBeforeJoining({ action, chosen, answer }: Answered, earlier: readonly Answered[]): boolean {
   if (action !== 'leave' || answer.includes('errorCode')) return false
-  const joins = earlier.filter((one) => one.action === 'join' && one.chosen['slot'] === chosen['slot'])
-  const gotOnlyId = (one: Answered): boolean => one.answer.startsWith('{errorCode=79')
+  const joins = earlier.filter((step) => step.action === 'join' && step.chosen['slot'] === chosen['slot'])
+  const gotOnlyId = (step: Answered): boolean => step.answer.startsWith('{errorCode=79')
   // Ignore joins that failed with other errors, because they change nothing.
-  const last = joins.findLast((one) => gotOnlyId(one) || !one.answer.startsWith('{errorCode'))
+  const last = joins.findLast((step) => gotOnlyId(step) || !step.answer.startsWith('{errorCode'))
   return last !== undefined && gotOnlyId(last)
 }
 

@@ -33,7 +33,7 @@ export class Labels {
   /** Assigns a label to an ID, unless it already has one. */
   name(id: string, label: string): void {
     if (id === '' || this.names.has(id)) return
-    const taken = [...this.names.values()].filter((one) => one.split('#')[0] === label).length
+    const taken = [...this.names.values()].filter((existing) => existing.split('#')[0] === label).length
     this.names.set(id, taken === 0 ? label : `${label}#${taken + 1}`)
   }
 
@@ -46,7 +46,7 @@ export class Labels {
     // Sort arrays, because neither system guarantees an order.
     if (Array.isArray(value))
       return `[${value
-        .map((one: unknown) => this.textOf(one, key))
+        .map((item: unknown) => this.textOf(item, key))
         .sort()
         .join(', ')}]`
     const fields = Object.entries(value)

@@ -130,16 +130,16 @@ async function record(file: string): Promise<boolean> {
 
 async function compare(): Promise<boolean> {
   const started = await Promise.allSettled([startKafka(), startSystem('millrace', numberOf('brokers'))])
-  const systems = started.flatMap((one) => (one.status === 'fulfilled' ? [one.value] : []))
+  const systems = started.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []))
   try {
-    for (const one of started) if (one.status === 'rejected') throw one.reason
+    for (const result of started) if (result.status === 'rejected') throw result.reason
     const [kafka, millrace] = systems as [System, System]
     progress('both systems are ready')
     const report = await compareAll(new Comparer(kafka, millrace))
     process.stdout.write(`${values.json ? reportJson(report) : reportText(report)}\n`)
     return report.differences.length === 0
   } finally {
-    await Promise.all(systems.map((one) => one.stop()))
+    await Promise.all(systems.map((running) => running.stop()))
   }
 }
 

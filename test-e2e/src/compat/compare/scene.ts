@@ -86,8 +86,8 @@ export class Fixture {
     this.group = groupName(prefix)
     this.transactionalId = transactionalIdName(prefix)
     const slots = Array.from({ length: SLOTS }, (_, slot) => ({ slot, instance: slot === SLOTS - 1 ? 'static' : null }))
-    this.members = slots.map((one) => ({ ...one, id: '', before: '', generation: -1, isWaiting: false }))
-    this.consumers = slots.map((one) => ({ ...one, id: memberIdOf(prefix, one.slot), epoch: 0, owned: [] }))
+    this.members = slots.map((base) => ({ ...base, id: '', before: '', generation: -1, isWaiting: false }))
+    this.consumers = slots.map((base) => ({ ...base, id: memberIdOf(prefix, base.slot), epoch: 0, owned: [] }))
     for (const { id, slot } of this.consumers) this.labels.name(id, `c${slot}`)
   }
 
@@ -151,7 +151,7 @@ export class Fixture {
     const request = { topics, timeoutMs: TOPIC_TIMEOUT_MS, validateOnly: false }
     const answer = await this.ask(CreateTopicsApi, 7, request, { to: { port: this.ports[0] as number } })
     for (const name of names) {
-      const created = answer.topics.find((one) => one.name === this.nameOf(name))
+      const created = answer.topics.find((result) => result.name === this.nameOf(name))
       if (created?.errorCode !== 0) throw new Error(`topic ${name} was not created: error ${created?.errorCode}`)
       await this.everywhere(name, created.topicId)
       this.labels.name(created.topicId, name)

@@ -153,9 +153,9 @@ export function stepText({ action, chosen }: Step): string {
 
 export function parseStep(text: string): Step {
   const [action = '', ...rest] = text.split(/ (?=\w+=)/)
-  const chosen = rest.map((one): [string, Choice] => {
-    const at = one.indexOf('=')
-    return [one.slice(0, at), JSON.parse(one.slice(at + 1)) as Choice]
+  const chosen = rest.map((pair): [string, Choice] => {
+    const at = pair.indexOf('=')
+    return [pair.slice(0, at), JSON.parse(pair.slice(at + 1)) as Choice]
   })
   return { action, chosen: Object.fromEntries(chosen) }
 }

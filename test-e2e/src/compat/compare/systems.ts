@@ -25,8 +25,8 @@ export async function startSystem(program: 'kafka' | 'millrace', brokers: number
   const cluster = await ProcessCluster.prepare(brokers, lines, node)
   const stop = (): Promise<void> => cluster.stop()
   try {
-    for (const one of cluster.nodes) one.start()
-    await Promise.all(cluster.nodes.map((one) => one.listening(START_MS)))
+    for (const server of cluster.nodes) server.start()
+    await Promise.all(cluster.nodes.map((server) => server.listening(START_MS)))
     await cluster.startAll()
   } catch (error) {
     await stop()

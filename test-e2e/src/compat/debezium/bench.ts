@@ -114,7 +114,7 @@ function median(values: readonly number[]): number {
 
 /** The median of each figure over the rounds. */
 function summary(rounds: readonly Figures[]): Figures {
-  const of = (name: keyof Figures): number => Math.round(median(rounds.map((one) => one[name])) * 10) / 10
+  const of = (name: keyof Figures): number => Math.round(median(rounds.map((figures) => figures[name])) * 10) / 10
   return {
     rowsPerSecond: of('rowsPerSecond'),
     cpuSecondsPerMillionRows: of('cpuSecondsPerMillionRows'),
@@ -124,7 +124,7 @@ function summary(rounds: readonly Figures[]): Figures {
 }
 
 async function main(): Promise<void> {
-  const name = DATABASES.find((one) => one === options.database)
+  const name = DATABASES.find((candidate) => candidate === options.database)
   const kinds = KINDS.filter((kind) => options.only === undefined || options.only === kind)
   if (name === undefined || kinds.length === 0) return void process.stdout.write(`${USAGE}\n`)
   await using database = await startDatabase(name)
@@ -136,7 +136,7 @@ async function main(): Promise<void> {
       process.stderr.write(`round ${number}, ${kind}: ${JSON.stringify(figures)}\n`)
     }
   const results = PHASES.flatMap((phase) =>
-    kinds.map((kind) => ({ phase, worker: kind, ...summary(rounds[kind].map((one) => one[phase])) })),
+    kinds.map((kind) => ({ phase, worker: kind, ...summary(rounds[kind].map((result) => result[phase])) })),
   )
   if (options.json)
     process.stdout.write(`${JSON.stringify({ database: name, rows: Number(options.rows), results }, null, 2)}\n`)

@@ -58,7 +58,7 @@ const ONLY_BINARY_LOG: Readonly<Record<string, Capture['settings']>> = {
 /** Returns the connector configurations for a database. The first reads all tables with only the required settings. */
 export function capturesOf(database: DatabaseName): readonly Capture[] {
   const more = database === 'postgres' ? ONLY_POSTGRES : ONLY_BINARY_LOG
-  const captures = CAPTURES.map((one) => ({ ...one, settings: { ...one.settings, ...more[one.name] } }))
+  const captures = CAPTURES.map((capture) => ({ ...capture, settings: { ...capture.settings, ...more[capture.name] } }))
   return [{ name: database, settings: {} }, ...captures]
 }
 

@@ -69,7 +69,7 @@ export function findDifferences(
   const topics = new Set([...debezium.records, ...millrace.records].map(({ topic }) => topic))
   for (const topic of topics) {
     const name = topic === capture ? 'PREFIX' : topic.slice(capture.length + 1)
-    const [theirs, ours] = [debezium, millrace].map(({ records }) => records.filter((one) => one.topic === topic))
+    const [theirs, ours] = [debezium, millrace].map(({ records }) => records.filter((record) => record.topic === topic))
     for (const [their, our] of paired(theirs ?? [], ours ?? []))
       if (our === null) add(name, `missing ${operationOf(their!)}`, [identityOf(their!), ABSENT])
       else if (their === null) add(name, `additional ${operationOf(our)}`, [ABSENT, identityOf(our)])
@@ -114,9 +114,9 @@ function entriesOf(value: unknown): ReadonlyMap<string, unknown> | null {
   if (typeof value !== 'object' || value === null) return null
   if (!Array.isArray(value)) return new Map(Object.entries(value))
   return new Map(
-    value.map((one: unknown, at) => {
-      const { field, key } = (one ?? {}) as { readonly field?: string; readonly key?: string }
-      return [field ?? key ?? String(at), one]
+    value.map((item: unknown, at) => {
+      const { field, key } = (item ?? {}) as { readonly field?: string; readonly key?: string }
+      return [field ?? key ?? String(at), item]
     }),
   )
 }

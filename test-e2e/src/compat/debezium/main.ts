@@ -98,10 +98,10 @@ async function main(): Promise<number> {
   const recordings = await bothRecordings(database)
   if (recordings === null) return 0
   const [debezium, millrace] = recordings
-  const differences = debezium.flatMap((one, at) =>
-    findDifferences(one, millrace[at] ?? one, { isSameRun: against === undefined }),
+  const differences = debezium.flatMap((recording, at) =>
+    findDifferences(recording, millrace[at] ?? recording, { isSameRun: against === undefined }),
   )
-  const unexpected = differences.filter((one) => reasonFor(database, one) === null)
+  const unexpected = differences.filter((difference) => reasonFor(database, difference) === null)
   const commit = execFileSync('git', ['describe', '--always', '--dirty'], { cwd: import.meta.dirname })
     .toString()
     .trim()

@@ -183,7 +183,7 @@ function ignoredTransactions(records: readonly ChangeRecord[]): ReadonlySet<Chan
     const { event_count: events, data_collections: tables } = transactionOf(value)
     return events === 0 || tables?.some(({ data_collection: table }) => table.endsWith(`.${PROGRESS_TABLE}`)) === true
   }
-  return new Set(transactions.filter((one, at) => isIgnored(one) || isIgnored(transactions[at + 1] ?? one)))
+  return new Set(transactions.filter((record, at) => isIgnored(record) || isIgnored(transactions[at + 1] ?? record)))
 }
 
 function isInsert(value: string | null, id: number): boolean {

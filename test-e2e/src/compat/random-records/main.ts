@@ -87,11 +87,13 @@ async function compare(
   { topic, format, cases }: Round,
   answers: readonly Written[],
 ): Promise<readonly number[]> {
-  for (const { error } of answers.filter((one) => one.error !== undefined).slice(0, MAX_PROBLEMS))
+  for (const { error } of answers.filter((result) => result.error !== undefined).slice(0, MAX_PROBLEMS))
     say(`${topic}: not written: ${error}`)
-  const samples: readonly Sample[] = cases.flatMap((one, at) => (answers[at]?.records === undefined ? [] : one.samples))
+  const samples: readonly Sample[] = cases.flatMap((testCase, at) =>
+    answers[at]?.records === undefined ? [] : testCase.samples,
+  )
   const records = answers
-    .flatMap((one) => one.records ?? [])
+    .flatMap((result) => result.records ?? [])
     .map(({ value, headers = {} }) => ({
       topic,
       value: Buffer.from(value, 'hex'),
@@ -111,7 +113,7 @@ async function compare(
     judged(
       `${topic}, client`,
       await consumed(cluster, topic, format),
-      samples.map((one) => comparable(one.program)),
+      samples.map((sample) => comparable(sample.program)),
     ),
   ]
 }

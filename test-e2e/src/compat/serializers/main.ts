@@ -90,7 +90,7 @@ async function compare(all: readonly Serializers[], format: FormatName): Promise
     for (const [at, { value, error }] of answers.entries())
       if (isRight[at] !== true)
         problems.push(`${programs[at]?.name} reads from ${writer.name}: ${error ?? JSON.stringify(value)}`)
-    rows.push([writer.name, ...isRight.map((one) => (one ? 'yes' : 'NO'))])
+    rows.push([writer.name, ...isRight.map((matches) => (matches ? 'yes' : 'NO'))])
   }
   say(`\n${markdownTable([format, ...programs.map(({ name }) => name)], rows)}`)
   for (const problem of problems) say(problem)
@@ -109,7 +109,7 @@ async function main(): Promise<boolean> {
     for (const format of FORMATS) results.push(await compare(all, format))
     return !results.includes(false)
   } finally {
-    for (const one of all) one.stop()
+    for (const serializers of all) serializers.stop()
     for (const { process } of registries) await process.stop()
     await cluster.stop()
   }

@@ -69,8 +69,8 @@ function record({ topology, seed, records }: Job): Recording {
 /** Lines that only one of the two lists has. */
 function differences(ours: readonly string[], theirs: readonly string[]): string[] {
   const left = new Map<string, number>()
-  for (const one of ours) left.set(one, (left.get(one) ?? 0) + 1)
-  for (const one of theirs) left.set(one, (left.get(one) ?? 0) - 1)
+  for (const line of ours) left.set(line, (left.get(line) ?? 0) + 1)
+  for (const line of theirs) left.set(line, (left.get(line) ?? 0) - 1)
   const found = [...left].filter(([, count]) => count !== 0)
   return found.map(([one, count]) => `${count > 0 ? 'only here' : 'only Kafka Streams'}: ${one}`)
 }
@@ -87,12 +87,12 @@ function compareOne(job: Job): Verdict {
   const recordedMs = performance.now()
   const { ours, theirs } = compare(topology, recording)
   const different = differences(ours, theirs)
-  const isEqual = different.length === 0 && ours.every((one, at) => one === theirs[at])
+  const isEqual = different.length === 0 && ours.every((result, at) => result === theirs[at])
   const verdict = isEqual ? 'equal' : `DIFFERENT: ${different.length}, or their order`
   const seconds = [recordedMs - startMs, performance.now() - recordedMs].map((ms) => (ms / 1000).toFixed())
   const columns = [topology.padEnd(20), String(theirs.length).padStart(8), ' results  ', verdict.padEnd(8)]
   const line = `${columns.join('')}${seconds[0]} s with Kafka Streams, ${seconds[1]} s here`
-  return { isEqual, text: [line, ...different.slice(0, SHOWN).map((one) => `  ${one}`)].join('\n') }
+  return { isEqual, text: [line, ...different.slice(0, SHOWN).map((difference) => `  ${difference}`)].join('\n') }
 }
 
 async function inThread(job: Job): Promise<boolean> {

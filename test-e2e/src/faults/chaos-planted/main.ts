@@ -18,7 +18,7 @@ const USAGE = `Plants one bug after the other into the nodes of a cluster, cause
 `
 
 /** Timing-dependent invariants, which a slow machine can violate without any bug. */
-const OF_TIME: ReadonlySet<string> = new Set(['no-progress', 'not-whole'])
+const TIMING_INVARIANTS: ReadonlySet<string> = new Set(['no-progress', 'not-whole'])
 const S = 1_000
 const NODES = [1, 2, 3] as const
 
@@ -132,7 +132,9 @@ async function run({ bug, mixes }: Provoked): Promise<{ readonly found: readonly
       untilViolation: true,
       version: 'planted',
     })
-    const found = new Set(violations.map(({ invariant }) => invariant).filter((one) => !OF_TIME.has(one)))
+    const found = new Set(
+      violations.map(({ invariant }) => invariant).filter((violated) => !TIMING_INVARIANTS.has(violated)),
+    )
     return { found: [...found], faults: faults.length }
   } finally {
     await environment.close()

@@ -44,8 +44,8 @@ interface Plan {
 /** Builds the plan from the options, or returns null if one is invalid. */
 function planned(): Plan | null {
   const names = options.databases.split(',')
-  const databases = names.flatMap((name) => DATABASES.find((one) => one === name) ?? [])
-  const parts = options.part.flatMap((name) => PARTS.find((one) => one === name) ?? [])
+  const databases = names.flatMap((name) => DATABASES.find((known) => known === name) ?? [])
+  const parts = options.part.flatMap((name) => PARTS.find((known) => known === name) ?? [])
   const numbers = [options.rounds, options.seed]
   if (!numbers.every((text) => /^\d+$/.test(text)) || Number(options.rounds) === 0) return null
   if (databases.length !== names.length || parts.length !== options.part.length) return null

@@ -21,7 +21,7 @@ export interface Outcome {
 }
 
 export function sumOf(outcomes: readonly Outcome[]): Outcome {
-  const sum = (count: (outcome: Outcome) => number): number => outcomes.reduce((all, one) => all + count(one), 0)
+  const sum = (count: (outcome: Outcome) => number): number => outcomes.reduce((all, result) => all + count(result), 0)
   return {
     changes: sum(({ changes }) => changes),
     lost: sum(({ lost }) => lost),
@@ -295,7 +295,7 @@ interface Evidence {
 
 function outcomeOf({ committed, verdicts, differences, late, topic, isExact }: Evidence): Outcome {
   const found = (kind: 'lost' | 'outOfOrder' | 'invented'): readonly string[] =>
-    Object.entries(verdicts).flatMap(([where, verdict]) => verdict[kind].map((one) => `${where}: ${one}`))
+    Object.entries(verdicts).flatMap(([where, verdict]) => verdict[kind].map((problem) => `${where}: ${problem}`))
   const described = {
     lost: found('lost'),
     'out of order': found('outOfOrder'),

@@ -34,8 +34,8 @@ export class Fixture {
     const settings = { ...FEW_PARTITIONS, 'group.initial.rebalance.delay.ms': 0, 'offsets.topic.replication.factor': 3 }
     const lines = Object.entries(settings).map((entry) => entry.join('='))
     await using started = new AsyncDisposableStack()
-    const cluster = started.adopt(await ProcessCluster.start(BROKERS, lines), (one) => one.stop())
-    const bucket = started.adopt(await Bucket.start(), (one) => one.close())
+    const cluster = started.adopt(await ProcessCluster.start(BROKERS, lines), (resource) => resource.stop())
+    const bucket = started.adopt(await Bucket.start(), (resource) => resource.close())
     const databases: Database[] = []
     // Start the databases sequentially, so that they do not pick the same free port.
     for (const name of names)

@@ -51,7 +51,9 @@ export function checkOrders({ acknowledged, handlings, commits }: History): Verd
     lost: acknowledged.map(nameOf).filter((name) => !byOrder.has(name)),
     committedEarly: committedEarly(firsts(all, positionKey), commits),
     outOfOrder: [...begunTooEarly(all, byOrder), ...handlings.flatMap(unordered)],
-    handledTooLate: all.filter((one) => isCommitted(one, commits.get(one.partition) ?? [])).map(describe),
+    handledTooLate: all
+      .filter((handling) => isCommitted(handling, commits.get(handling.partition) ?? []))
+      .map(describe),
   }
 }
 

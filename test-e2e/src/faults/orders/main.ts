@@ -54,9 +54,9 @@ function lines(outcome: Outcome): string[] {
     `workers crashed   ${outcome.crashes}`,
     ...Object.entries(faults).flatMap(([name, found]) => [
       `${name.padEnd(17)} ${found.length}`,
-      ...found.slice(0, SHOWN).map((one) => `  ${one}`),
+      ...found.slice(0, SHOWN).map((problem) => `  ${problem}`),
     ]),
-    ...trouble.map((one) => `WRONG             ${one}`),
+    ...trouble.map((problem) => `WRONG             ${problem}`),
   ]
 }
 

@@ -39,9 +39,9 @@ function lines(outcome: Outcome): string[] {
     ...Object.entries(figures).map(([name, value]) => `${name.padEnd(31)} ${value}`),
     ...Object.entries(faults).flatMap(([name, found]) => [
       `${name.padEnd(31)} ${found.length}`,
-      ...found.slice(0, SHOWN).map((one) => `  ${one}`),
+      ...found.slice(0, SHOWN).map((problem) => `  ${problem}`),
     ]),
-    ...outcome.trouble.slice(0, SHOWN).map((one) => `WRONG: ${one}`),
+    ...outcome.trouble.slice(0, SHOWN).map((problem) => `WRONG: ${problem}`),
   ]
 }
 

@@ -65,7 +65,7 @@ async function main(): Promise<boolean> {
     say,
   }
   const balancing = ['enable=true', 'delay.ms=5000', `max.moves=${run.whole('moves', 1)}`]
-  const settings = ['min.insync.replicas=2', ...balancing.map((one) => `auto.balance.${one}`), ...values.set]
+  const settings = ['min.insync.replicas=2', ...balancing.map((setting) => `auto.balance.${setting}`), ...values.set]
   const cluster = await RackCluster.prepare(brokers + 1, settings)
   cleanAtSignal(() => cluster.stop({ keep: false }))
   say(

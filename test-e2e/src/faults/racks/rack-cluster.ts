@@ -94,7 +94,7 @@ export class RackCluster {
     return [
       ...role,
       `node.id=${id}`,
-      `controller.quorum.voters=${this.controllers.map((one) => `${one.id}@127.0.0.1:${one.peerPort}`).join(',')}`,
+      `controller.quorum.voters=${this.controllers.map((voter) => `${voter.id}@127.0.0.1:${voter.peerPort}`).join(',')}`,
       'controller.listener.names=CONTROLLER',
       'listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,NODES:PLAINTEXT',
       `log.dirs=${data}`,

@@ -165,7 +165,7 @@ export class RackScenario {
   private doomedRack(): readonly NodeProcess[] {
     const { cluster, options } = this
     const active = cluster.rackOf(cluster.activeController().id)
-    const rack = RACKS.find((one) => (one === active) === options.killsActive)
+    const rack = RACKS.find((candidate) => (candidate === active) === options.killsActive)
     return cluster.nodes.filter(({ id, running }) => running && cluster.rackOf(id) === rack)
   }
 
@@ -214,13 +214,13 @@ export class RackScenario {
 
   private async partitions(): Promise<readonly (Partition & { readonly topic: string })[]> {
     const topics = await this.client.admin.listTopics(CALL)
-    return topics.flatMap(({ name, partitions }) => partitions.map((one) => ({ ...one, topic: name })))
+    return topics.flatMap(({ name, partitions }) => partitions.map((state) => ({ ...state, topic: name })))
   }
 
   private untilAll(otherwise: string, pauseMs: number, isFine: (partition: Partition) => boolean): Promise<void> {
     return this.until(pauseMs, async () => {
       const all = await this.partitions()
-      const missing = Math.max(0, this.options.partitions - all.length) + all.filter((one) => !isFine(one)).length
+      const missing = Math.max(0, this.options.partitions - all.length) + all.filter((state) => !isFine(state)).length
       return missing === 0 ? null : `${missing} partitions are ${otherwise}`
     })
   }

@@ -14,7 +14,7 @@ const POLL_INTERVAL_MS = 500
 /**
  * The maximum number of polls between comparisons. Comparisons are expensive, so they back off while nothing changes.
  */
-const MAX_LOOKS_BETWEEN = 16
+const MAX_POLLS_BETWEEN = 16
 /** A difference is reported after this many timeouts even if records keep arriving, since they might never stop. */
 const MAX_STABLE_PERIODS = 6
 const SNAPSHOT_LOOKS = 400
@@ -143,7 +143,7 @@ export class ApplicationRun {
       if (found.join() !== last.found) last = { ...last, found: found.join(), look: poll }
       if (found.length === 0) return sessions.refused
       if (isLate || poll - last.look >= stablePolls) return [...failures, ...sessions.refused, ...found]
-      due = poll + Math.min(MAX_LOOKS_BETWEEN, 2 + poll - last.look)
+      due = poll + Math.min(MAX_POLLS_BETWEEN, 2 + poll - last.look)
     }
   }
 

@@ -246,9 +246,11 @@ export class Application {
   }
 
   private async insert(actor: Actor, { name, columns, key, epoch }: Table, ids: readonly number[]): Promise<void> {
-    const names = ['id', 'epoch', ...columns.map((one) => one.name)]
+    const names = ['id', 'epoch', ...columns.map((column) => column.name)]
     // The rows of one statement must differ in their keys.
-    const rows = [...new Set(ids)].map((id) => `(${[id, epoch, ...columns.map((one) => this.value(one))].join(', ')})`)
+    const rows = [...new Set(ids)].map(
+      (id) => `(${[id, epoch, ...columns.map((column) => this.value(column))].join(', ')})`,
+    )
     const upsert = this.options.dialect.upsert(key, `epoch = ${epoch}`)
     await this.sessions.run(actor, `INSERT INTO ${name} (${names.join(', ')}) VALUES ${rows.join(', ')} ${upsert}`)
   }
@@ -256,7 +258,7 @@ export class Application {
   private async update(actor: Actor, { name, columns, epoch }: Table): Promise<void> {
     const { draw } = this
     const chosen = columns.filter(() => draw(2) === 0)
-    const set = [`epoch = ${epoch}`, ...chosen.map((one) => `${one.name} = ${this.value(one)}`)]
+    const set = [`epoch = ${epoch}`, ...chosen.map((column) => `${column.name} = ${this.value(column)}`)]
     const isMove = this.does('move')
     if (isMove) set.push(`id = id + ${2_000 * (1 + draw(50))}`)
     const isDone = await this.sessions.run(actor, `UPDATE ${name} SET ${set.join(', ')} WHERE ${this.some()}`)

@@ -24,43 +24,43 @@ export async function differences(world: World, tables: Iterable<Table>, replay:
 }
 
 function rowsOf(sql: Sql, { name, columns }: Table): Promise<readonly TextRow[]> {
-  const texts = columns.map((one) => `${one.kind.expected(one.name)} AS ${one.name}`)
+  const texts = columns.map((column) => `${column.kind.expected(column.name)} AS ${column.name}`)
   return sql.query<TextRow>(`SELECT ${['id', 'epoch', ...texts].join(', ')} FROM ${name}`)
 }
 
 function ofTarget({ name, columns }: Table, rows: readonly TextRow[], copies: readonly TextRow[]): readonly string[] {
   const stored = new Map(copies.map((row) => [String(row['id']), row]))
-  const names = ['epoch', ...columns.map((one) => one.name)]
+  const names = ['epoch', ...columns.map((column) => column.name)]
   const found = rows.flatMap((row) => {
     const id = String(row['id'])
     const own = stored.get(id)
     if (own === undefined) return [`${id}: missing`]
     stored.delete(id)
-    const wrong = names.filter((one) => own[one] !== row[one])
-    return wrong.map((one) => `${id}: ${one} is ${own[one]} instead of ${row[one]}`)
+    const wrong = names.filter((field) => own[field] !== row[field])
+    return wrong.map((field) => `${id}: ${field} is ${own[field]} instead of ${row[field]}`)
   })
-  return [...found, ...[...stored.keys()].map((id) => `${id}: surplus`)].map((one) => `target ${name} ${one}`)
+  return [...found, ...[...stored.keys()].map((id) => `${id}: surplus`)].map((problem) => `target ${name} ${problem}`)
 }
 
 function ofTopic(table: Table, rows: readonly TextRow[], replayed: ReadonlyMap<string, Row>): readonly string[] {
   const { name, columns, key } = table
-  const keyColumns = columns.filter((one) => key.includes(one.name))
+  const keyColumns = columns.filter((column) => key.includes(column.name))
   const found: string[] = []
   const read = new Map<string, Row>()
   for (const [own, row] of replayed) {
-    const id = [row['id'], ...keyColumns.map((one) => actual(row, one))].join()
+    const id = [row['id'], ...keyColumns.map((column) => actual(row, column))].join()
     if (read.has(id)) found.push(`${id}: twice, also as ${own}`)
     read.set(id, row)
   }
   for (const row of rows) {
-    const id = [row['id'], ...keyColumns.map((one) => expected(row, one))].join()
+    const id = [row['id'], ...keyColumns.map((column) => expected(row, column))].join()
     const own = read.get(id)
     read.delete(id)
     if (own === undefined) found.push(`${id}: missing`)
-    else found.push(...ofRecord(row, own, columns).map((one) => `${id}: ${one}`))
+    else found.push(...ofRecord(row, own, columns).map((problem) => `${id}: ${problem}`))
   }
   for (const id of read.keys()) found.push(`${id}: surplus`)
-  return found.map((one) => `topic ${name} ${one}`)
+  return found.map((problem) => `topic ${name} ${problem}`)
 }
 
 function ofRecord(row: TextRow, own: Row, columns: readonly Column[]): readonly string[] {
@@ -93,7 +93,7 @@ async function ofNotes(source: Sql, replayed: ReadonlyMap<string, Row>, replay: 
   const entries = (rows: Iterable<Row>): Set<string> => new Set(Array.from(rows, ({ entry }) => String(entry)))
   const committed = entries(await source.query(`SELECT entry FROM ${NOTES}`))
   const read = entries(replayed.values())
-  const without = (all: Set<string>, some: Set<string>): string[] => [...all].filter((one) => !some.has(one))
+  const without = (all: Set<string>, some: Set<string>): string[] => [...all].filter((item) => !some.has(item))
   return [
     ...without(committed, read).map((entry) => `topic ${NOTES} ${entry}: missing`),
     ...without(read, committed).map((entry) => `topic ${NOTES} ${entry}: surplus`),

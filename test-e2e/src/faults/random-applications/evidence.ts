@@ -30,7 +30,7 @@ export async function keepEvidence(run: ApplicationRun, { directory, faults, log
     keepServerLog(run, directory),
     keepConnectors(run, directory),
   ])
-  const errors = results.flatMap((one) => (one.status === 'rejected' ? String(one.reason) : []))
+  const errors = results.flatMap((result) => (result.status === 'rejected' ? String(result.reason) : []))
   if (errors.length > 0) await writeLines(join(directory, 'missing.txt'), errors)
 }
 

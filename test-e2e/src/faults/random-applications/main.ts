@@ -74,7 +74,7 @@ async function play(deps: RoundDeps, firstSeed: number): Promise<readonly Outcom
 
 /** Builds the plan from the options. Throws if one is invalid. */
 function readPlan(): Plan {
-  const database = DATABASES.find((one) => one === values.database)
+  const database = DATABASES.find((known) => known === values.database)
   if (database === undefined) throw new Error(`--database ${values.database}: use one of ${DATABASES.join(', ')}`)
   if (!(Number(values.minutes) > 0)) throw new Error(`--minutes ${values.minutes}: use a number above 0`)
   const checkout = values.checkout === undefined ? undefined : resolve(values.checkout)

@@ -33,7 +33,7 @@ export class Migrations {
     const epoch = ++this.epochs
     const columns = Array.from({ length: 1 + draw(FIRST_COLUMNS) }, () => this.column({ hasTarget }, epoch))
     const key = hasTarget ? ['id'] : this.key(columns)
-    const parts = ['id integer NOT NULL', 'epoch integer NOT NULL', ...columns.map((one) => this.definition(one))]
+    const parts = ['id integer NOT NULL', 'epoch integer NOT NULL', ...columns.map((column) => this.definition(column))]
     if (draw(2) === 0) parts.reverse()
     const sql = `CREATE TABLE ${name} (${parts.join(', ')}, PRIMARY KEY (${key.join(', ')}))`
     const next = { name, columns, key, epoch, hasTarget }
@@ -60,7 +60,8 @@ export class Migrations {
   newColumn(table: Table, name: string): { readonly column: Column; readonly sql: string } | null {
     const { dialect, draw } = this
     const drawn = this.column(table, ++this.epochs)
-    if (table.columns.length >= MAX_COLUMNS || table.columns.some((one) => one.name === drawn.name)) return null
+    if (table.columns.length >= MAX_COLUMNS || table.columns.some((existing) => existing.name === drawn.name))
+      return null
     // Favor bigint, because most new columns in practice are references to other tables.
     const kind = (draw(3) === 0 && dialect.kinds.find(({ sql }) => sql === 'bigint')) || drawn.kind
     const column = { ...drawn, kind }
@@ -94,7 +95,7 @@ export class Migrations {
 
   /** Picks a column that is not part of the key. */
   private other({ columns, key }: Table, fits: (column: Column) => boolean = () => true): Column | undefined {
-    const others = columns.filter((one) => !key.includes(one.name) && fits(one))
+    const others = columns.filter((candidate) => !key.includes(candidate.name) && fits(candidate))
     return pick(this.draw, others)
   }
 
@@ -114,7 +115,7 @@ export class Migrations {
   private dropColumn(table: Table, epoch: number): Migration | null {
     const column = this.other(table)
     if (column === undefined) return null
-    const columns = table.columns.filter((one) => one !== column)
+    const columns = table.columns.filter((existing) => existing !== column)
     const statements = [`ALTER TABLE ${table.name} DROP COLUMN ${column.name}`]
     return { kind: 'drop a column', statements, next: { ...table, columns, epoch } }
   }
@@ -122,7 +123,7 @@ export class Migrations {
   private rename(table: Table, epoch: number): Migration | null {
     const column = this.other(table)
     const name = this.nextName(table)
-    if (column === undefined || table.columns.some((one) => one.name === name)) return null
+    if (column === undefined || table.columns.some((existing) => existing.name === name)) return null
     const renamed = { ...column, name, since: epoch }
     const statements = [`ALTER TABLE ${table.name} RENAME COLUMN ${column.name} TO ${name}`]
     if (table.hasTarget) statements.push(this.backfill(table, renamed))
@@ -189,10 +190,10 @@ export class Migrations {
 /** Returns statements that add these columns to the target table, if there is one. */
 export function expansion({ name, hasTarget }: Table, columns: readonly Column[]): Pick<Migration, 'target'> {
   if (!hasTarget) return {}
-  return { target: columns.map((one) => `ALTER TABLE ${name} ADD COLUMN ${one.name} ${one.kind.sql} NULL`) }
+  return { target: columns.map((column) => `ALTER TABLE ${name} ADD COLUMN ${column.name} ${column.kind.sql} NULL`) }
 }
 
 function withColumns(table: Table, epoch: number, changes: readonly (readonly [Column, Column])[]): Table {
   const changed = new Map(changes)
-  return { ...table, columns: table.columns.map((one) => changed.get(one) ?? one), epoch }
+  return { ...table, columns: table.columns.map((column) => changed.get(column) ?? column), epoch }
 }

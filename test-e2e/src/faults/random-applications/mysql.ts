@@ -34,7 +34,7 @@ const KINDS: readonly ValueKind[] = [
   kind('char(12)', (draw) => pick(draw, ["'é€😀'", "'plain'", "''"]), { wider: 'varchar(30)' }),
   kind('float', (draw) => pick(draw, ['1.5', '-0.25', '1000.5']), { wider: 'double' }),
   kind('double', (draw) => pick(draw, ['0.1', '1234567.89', '1e300', '-2.5']), {
-    normal: (one) => String(Number(one)),
+    normal: (digits) => String(Number(digits)),
   }),
   kind('decimal(12,4)', (draw) => pick(draw, ['0.0000', '-0.0001', '99999999.9999', '12.5000']), {
     wider: 'decimal(20,6)',
@@ -78,7 +78,7 @@ const DIALECT: Dialect = {
   changeType: (table, { name, kind: { sql }, isNullable }) =>
     `ALTER TABLE ${table} MODIFY ${name} ${sql} ${isNullable ? 'NULL' : 'NOT NULL'}`,
   changeNull: (table, { name, kind: { sql }, isNullable }, draw) => {
-    const others = table.columns.filter((one) => one.name !== name)
+    const others = table.columns.filter((existing) => existing.name !== name)
     return `ALTER TABLE ${table.name} MODIFY ${name} ${sql} ${isNullable ? 'NULL' : 'NOT NULL'}${drawColumnPosition(others, draw)}`
   },
   emptyWithNewKey: (table, key) => [
@@ -91,7 +91,7 @@ const DIALECT: Dialect = {
   widen: (table, { name, isNullable }, type) =>
     `ALTER TABLE ${table} MODIFY ${name} ${type} ${isNullable ? 'NULL' : 'NOT NULL'}`,
   createLike: (copy, table) => `CREATE TABLE ${copy} LIKE ${table}`,
-  lock: (tables) => `LOCK TABLES ${tables.map((one) => `${one} WRITE`).join(', ')}`,
+  lock: (tables) => `LOCK TABLES ${tables.map((tableName) => `${tableName} WRITE`).join(', ')}`,
   mirror,
   cutOver: (table, copy) => [`RENAME TABLE ${table} TO _${table}_old, ${copy} TO ${table}`, `DROP TABLE _${table}_old`],
   columnPosition: ({ columns }, draw) => drawColumnPosition(columns, draw),
@@ -103,9 +103,9 @@ function drawColumnPosition(columns: readonly { readonly name: string }[], draw:
 }
 
 function mirror({ name, columns, key }: Table, copy: string): readonly string[] {
-  const names = ['id', 'epoch', ...columns.map((one) => one.name)]
-  const write = `REPLACE INTO ${copy} (${names.join(', ')}) VALUES (${names.map((one) => `NEW.${one}`).join(', ')})`
-  const remove = `DELETE FROM ${copy} WHERE ${key.map((one) => `${one} = OLD.${one}`).join(' AND ')}`
+  const names = ['id', 'epoch', ...columns.map((column) => column.name)]
+  const write = `REPLACE INTO ${copy} (${names.join(', ')}) VALUES (${names.map((field) => `NEW.${field}`).join(', ')})`
+  const remove = `DELETE FROM ${copy} WHERE ${key.map((field) => `${field} = OLD.${field}`).join(' AND ')}`
   return Object.entries({ INSERT: write, UPDATE: `BEGIN ${remove}; ${write}; END`, DELETE: remove }).map(
     ([event, body]) => `CREATE TRIGGER pt_osc_${name}_${event} AFTER ${event} ON ${name} FOR EACH ROW ${body}`,
   )

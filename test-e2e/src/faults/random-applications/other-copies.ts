@@ -69,7 +69,7 @@ export class OtherCopies {
     // Tolerate surplus documents after a repeated snapshot, because its truncate event does not clear the index.
     if (replay.lines.get(topicOf(world, ARCHIVE))?.some((line) => line.includes('"op":"t"')) !== true)
       for (const id of bodies.keys()) found.push(`${id}: surplus`)
-    return found.map((one) => `index ${ARCHIVE} ${one}`)
+    return found.map((problem) => `index ${ARCHIVE} ${problem}`)
   }
 
   private configs(): readonly (readonly [string, object])[] {

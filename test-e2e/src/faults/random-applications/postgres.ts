@@ -25,7 +25,7 @@ const KINDS: readonly ValueKind[] = [
   kind('boolean', (draw) => pick(draw, ['true', 'false'])),
   kind('real', (draw) => pick(draw, ['1.5', '-0.25', '1000.5']), { wider: 'double precision' }),
   kind('double precision', (draw) => pick(draw, ['0.1', '1234567.89', "'NaN'", "'Infinity'", '1e300', '-5e-324']), {
-    normal: (one) => String(Number(one)),
+    normal: (digits) => String(Number(digits)),
   }),
   kind('numeric(12,4)', (draw) => pick(draw, ['0', '-0.0001', '99999999.9999', '12.5']), { wider: 'numeric(20,6)' }),
   kind('numeric(20,6)', (draw) => pick(draw, ['0.000001', '-99999999999999.999999'])),
@@ -126,7 +126,8 @@ export async function openPostgres(server: TestServer, name: string): Promise<Wo
       // Retry, because the slot stays in use until the deleted connector's task has stopped.
       const slots = `SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE database = '${name}'`
       await persist(() => run(server, slots))
-      for (const one of Object.values(databases)) await persist(() => run(server, `DROP DATABASE ${one} WITH (FORCE)`))
+      for (const databaseName of Object.values(databases))
+        await persist(() => run(server, `DROP DATABASE ${databaseName} WITH (FORCE)`))
     },
   }
 }

@@ -44,7 +44,7 @@ export class Replacements {
     if (copy === undefined) return null
     const rest = fill(table, copy.name, `id NOT IN (SELECT id FROM ${copy.name})`)
     // The connector rereads all rows, so the topic must have every row in the new schema.
-    const columns = copy.columns.map((one) => ({ ...one, since: 0 }))
+    const columns = copy.columns.map((column) => ({ ...column, since: 0 }))
     const statements = [rest, ...this.dialect.cutOver(table.name, copy.name)]
     return { kind: 'swap in a copy', target: [], statements, next: { ...table, columns } }
   }
@@ -67,6 +67,6 @@ export class Replacements {
 }
 
 function fill({ name, columns }: Table, copy: string, condition: string): string {
-  const names = ['id', 'epoch', ...columns.map((one) => one.name)].join(', ')
+  const names = ['id', 'epoch', ...columns.map((column) => column.name)].join(', ')
   return `INSERT INTO ${copy} (${names}) SELECT ${names} FROM ${name} WHERE ${condition}`
 }

@@ -142,7 +142,7 @@ export class Round {
   private async judge(run: ApplicationRun, activities: readonly Promise<void>[]): Promise<Outcome> {
     const { counts, logs, plan, workers } = this.deps
     const results = await Promise.allSettled(activities)
-    const faults = results.flatMap((one) => (one.status === 'rejected' ? `error: ${String(one.reason)}` : []))
+    const faults = results.flatMap((result) => (result.status === 'rejected' ? `error: ${String(result.reason)}` : []))
     faults.push(...workers.crashes())
     const compare = (): Promise<readonly string[]> =>
       run.judge(plan.stableMs).catch((error: unknown) => [`error: ${String(error)}`])

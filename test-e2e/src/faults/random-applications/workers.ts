@@ -69,7 +69,8 @@ export class Workers {
   /** Sends a request to an undisturbed worker, and retries while it or the cluster is not ready. */
   ask(method: string, path: string, body?: object): Promise<unknown> {
     const { processes } = this
-    const chosen = (): NodeProcess => (processes.find((one) => one !== this.disturbed) ?? processes[0]) as NodeProcess
+    const chosen = (): NodeProcess =>
+      (processes.find((candidate) => candidate !== this.disturbed) ?? processes[0]) as NodeProcess
     return persist(() => request(chosen(), { method, path, body }))
   }
 

@@ -145,7 +145,9 @@ export class RegistryRun {
         ...this.ids.faults,
         ...this.models.flatMap(({ faults }) => faults),
         ...this.models.flatMap((model) => missing(model, first)),
-        ...others.flatMap((other, at) => differences(first, other).map((one) => `registry ${at + 2}: ${one}`)),
+        ...others.flatMap((other, at) =>
+          differences(first, other).map((difference) => `registry ${at + 2}: ${difference}`),
+        ),
       ],
     }
   }

@@ -32,7 +32,10 @@ export class KcatTraffic {
     const producers = this.records.map((_, partition) => this.kcat(['-P', '-t', topic, '-p', String(partition)]))
     const consumer = this.kcat(['-G', name, '-X', 'auto.offset.reset=earliest', '-u', '-q', topic])
     createInterface({ input: consumer.stdout as NodeJS.ReadableStream }).on('line', (line) => this.read(line))
-    this.timer = setInterval(() => producers.forEach((one, partition) => this.write(one, partition)), WRITE_EVERY_MS)
+    this.timer = setInterval(
+      () => producers.forEach((producer, partition) => this.write(producer, partition)),
+      WRITE_EVERY_MS,
+    )
   }
 
   /** Whether each partition has delivered all its records up to and including one written after `sinceMs`. */

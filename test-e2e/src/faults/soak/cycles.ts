@@ -167,7 +167,7 @@ function connection({ cluster, name, turn }: CycleContext): Promise<void> {
     isolationLevel: 0,
     sessionId: 0,
     sessionEpoch: 0,
-    topics: [STEADY_TOPIC, name].map((one) => ({ topic: one, topicId: ZERO_UUID, partitions })),
+    topics: [STEADY_TOPIC, name].map((topicName) => ({ topic: topicName, topicId: ZERO_UUID, partitions })),
     forgottenTopicsData: [],
     rackId: '',
   })

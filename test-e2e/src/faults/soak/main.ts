@@ -91,8 +91,11 @@ async function snapshot(cluster: SoakCluster, name: string): Promise<void> {
 }
 
 function progressOf({ minute, nodes }: Sample, { tallies }: Churn): string {
-  const sum = (what: 'cycles' | 'retries'): number => Object.values(tallies).reduce((all, one) => all + one[what], 0)
-  const usage = measures.map((one) => `${MEASURES[one].title}: ${nodes.map((node) => shown(one, node[one])).join(' ')}`)
+  const sum = (what: 'cycles' | 'retries'): number =>
+    Object.values(tallies).reduce((all, tally) => all + tally[what], 0)
+  const usage = measures.map(
+    (measure) => `${MEASURES[measure].title}: ${nodes.map((node) => shown(measure, node[measure])).join(' ')}`,
+  )
   return [`minute ${Math.floor(minute)}: ${sum('cycles')} things, ${sum('retries')} retries`, ...usage].join('; ')
 }
 

@@ -38,7 +38,7 @@ async function main(): Promise<boolean> {
     say(
       `with ${kills} kills: ${disturbed.seconds.toFixed(0)} s, ${disturbed.results.counts.size} results, ${different.length} of them differ`,
     )
-    for (const one of different.slice(0, SHOWN)) say(`  ${one}`)
+    for (const difference of different.slice(0, SHOWN)) say(`  ${difference}`)
     if (disturbed.crashes > 0) say(`workers crashed ${disturbed.crashes} times`)
     const report = { good, seed, records, kills, orders, counted, pairs, different: different.length }
     if (values.json) process.stdout.write(`${JSON.stringify(report)}\n`)

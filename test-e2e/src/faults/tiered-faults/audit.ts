@@ -33,7 +33,7 @@ export async function auditBucket(
     }
     const manifest = decodeManifest(await bucket.read(key), key)
     const segments = [...manifest.segments]
-    for (const page of manifest.pages.map((one) => objectKey(manifest, one.name)))
+    for (const page of manifest.pages.map((entry) => objectKey(manifest, entry.name)))
       if (claim(page)) segments.push(...decodePage(await bucket.read(page), page))
     for (const segment of segments) {
       const object = objectKey(manifest, segment.name)

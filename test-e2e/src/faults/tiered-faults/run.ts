@@ -51,7 +51,7 @@ export async function runFaults(
       work.push(
         ...ledgers
           .filter(({ topicPartition }) => topicPartition.topic === 'trimmed')
-          .map((one) => one.deleteOldestQuarter()),
+          .map((trimmed) => trimmed.deleteOldestQuarter()),
       )
       await kill(site, fault)
     }

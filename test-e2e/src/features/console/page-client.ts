@@ -52,7 +52,7 @@ export class PageClient {
   async press(path: string, button: string, typed: Readonly<Record<string, string>> = {}): Promise<SeenPage> {
     const page = await this.open(path)
     const forms = page.html.match(/<form method="post"[^]*?<\/form>/g) ?? []
-    const form = forms.find((one) => textOf(one).includes(button))
+    const form = forms.find((candidate) => textOf(candidate).includes(button))
     if (form === undefined) throw new Error(`${path} has no button "${button}": ${page.text}`)
     const startMs = performance.now()
     const answer = await fetch(`${this.url}${attribute(form, 'action')}`, {

@@ -40,7 +40,7 @@ export class Arrivals implements AsyncDisposable {
   pauseSeconds(kind: Kind, sinceMs: number): number {
     const times = this.times.get(kind) ?? []
     const pauses = times.map((ms, at) => (ms < sinceMs ? 0 : ms - (times[at - 1] ?? sinceMs)))
-    return Math.round(pauses.reduce((max, one) => Math.max(max, one), 0) / 100) / 10
+    return Math.round(pauses.reduce((max, pause) => Math.max(max, pause), 0) / 100) / 10
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -70,7 +70,7 @@ export class Migration implements AsyncDisposable {
     say(`Apache Kafka has ${await this.contents.fill(this.theirs, records, this.draw('contents'))}`)
     if (quota > 0) await setQuota(this.theirs, quota)
     if (zooKeeper !== null) await this.moveUser(zooKeeper)
-    await Promise.all([...this.writers.map((one) => one.start(source.bootstrap)), this.startReaders(source)])
+    await Promise.all([...this.writers.map((writer) => writer.start(source.bootstrap)), this.startReaders(source)])
     const copySeconds = await this.copy()
     await using arrivals = new Arrivals([this.theirs, this.own])
     await this.verify()
@@ -142,12 +142,12 @@ export class Migration implements AsyncDisposable {
   /** Starts the consumers on a cluster, and waits until each group has read a record. */
   private async startReaders({ bootstrap }: ProcessCluster): Promise<void> {
     const before = this.readers.map(({ ids }) => ids.length)
-    await Promise.all(this.readers.map((one) => one.start(bootstrap)))
+    await Promise.all(this.readers.map((reader) => reader.start(bootstrap)))
     await until('the groups read', () => this.readers.every(({ ids }, at) => ids.length > (before[at] ?? 0)), READ_MS)
   }
 
   private async moveReaders(): Promise<void> {
-    await Promise.all(this.readers.map((one) => one.stop()))
+    await Promise.all(this.readers.map((reader) => reader.stop()))
     await until('the groups are ready', async () => {
       const { groups } = await this.status()
       return groups?.filter(({ state }) => state === 'ready').length === this.readers.length
@@ -158,7 +158,7 @@ export class Migration implements AsyncDisposable {
   }
 
   private async returnReaders(): Promise<void> {
-    await Promise.all(this.readers.map((one) => one.stop()))
+    await Promise.all(this.readers.map((reader) => reader.stop()))
     await this.commands.repeat('migrate', 'back')
     await this.startReaders(this.deps.source)
     this.deps.say('the consumers read from Apache Kafka again')
@@ -168,7 +168,7 @@ export class Migration implements AsyncDisposable {
   /** Stops the producers, lets `step` start them in the other cluster, and measures their pauses. */
   private async moveWriters(arrivals: Arrivals, step: () => Promise<void>): Promise<Pauses> {
     const stoppedMs = performance.now()
-    await Promise.all(this.writers.map((one) => one.stop()))
+    await Promise.all(this.writers.map((writer) => writer.stop()))
     const firsts = this.writers.map(({ kind, ids }) => `${kind}-${ids.length + 1}`)
     await step()
     await until('the producers write again', () => firsts.every((id) => arrivals.has(id)), READ_MS)
@@ -181,27 +181,27 @@ export class Migration implements AsyncDisposable {
   }
 
   private async promote(): Promise<void> {
-    await Promise.all(this.writers.map((one) => one.start(this.deps.target.bootstrap)))
+    await Promise.all(this.writers.map((writer) => writer.start(this.deps.target.bootstrap)))
     await this.commands.underKills('the promotion', () => this.commands.repeat('migrate', 'promote'))
   }
 
   private async returnRecords(): Promise<void> {
     await this.commands.underKills('the rollback', async () => {
       await this.commands.repeat('migrate', 'back')
-      await Promise.all(this.writers.map((one) => one.start(this.deps.source.bootstrap)))
+      await Promise.all(this.writers.map((writer) => writer.start(this.deps.source.bootstrap)))
     })
   }
 
   /** Verifies the migration from what the clients wrote and read, rather than from the commands' output. */
   private async check(): Promise<void> {
     const { readers, writers, problems, deps } = this
-    await Promise.all(writers.map((one) => one.stop()))
+    await Promise.all(writers.map((program) => program.stop()))
     const expected = this.contents.orders.concat(...writers.map(({ ids }) => ids))
     const hasAll = ({ ids }: Reader): boolean => ids.length >= expected.length && new Set(ids).size >= expected.length
     await until('the groups have read everything', () => readers.every(hasAll), READ_MS).catch((error: Error) =>
       problems.push(error.message),
     )
-    await Promise.all(readers.map((one) => one.stop()))
+    await Promise.all(readers.map((program) => program.stop()))
     const [theirs, own] = [await readAll(this.theirs, TOPIC), await readAll(this.own, TOPIC)]
     const [left, last] = deps.back ? [own, theirs] : [theirs, own]
     problems.push(...notOnce(`topic ${TOPIC}`, last.ids, expected), ...(await this.contents.findProblems(this.own)))

@@ -87,7 +87,7 @@ export class Writer extends Program {
     // Raise the retries, because the console producer gives up after three, unlike a normal Java producer.
     const settings = ['acks=all', 'linger.ms=5', 'retries=2147483647', 'request.timeout.ms=30000']
     const tool = ['org.apache.kafka.tools.ConsoleProducer', '--bootstrap-server', bootstrap, '--topic', TOPIC]
-    return ['java', [...JAVA, ...tool, ...settings.flatMap((one) => ['--command-property', one])]]
+    return ['java', [...JAVA, ...tool, ...settings.flatMap((setting) => ['--command-property', setting])]]
   }
 
   private async startKafkajs(bootstrap: readonly string[]): Promise<void> {

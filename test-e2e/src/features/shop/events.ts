@@ -26,7 +26,7 @@ export function eventsNamed(names: string): ShopEvent[] {
   const events = names.split('+').map((name) => {
     const event = EVENTS.find((candidate) => candidate.name === name)
     if (event === undefined)
-      throw new Error(`There is no event "${name}". Use one of: ${EVENTS.map((one) => one.name).join(', ')}.`)
+      throw new Error(`There is no event "${name}". Use one of: ${EVENTS.map((known) => known.name).join(', ')}.`)
     return event
   })
   if (!canCoincide(events)) throw new Error(`The events of ${names} cannot happen at once.`)

@@ -135,7 +135,7 @@ async function writeOff(deployment: Deployment, ends: Ends): Promise<(facts: Fac
   const [orders, invoiced, queued] = await Promise.all([read(site, 'orders'), idsIn('invoices'), idsIn('emails')])
   const offsets = await site.client.admin.groups.offsets('billing')
   expect(offsets, "billing's offsets on the second site").not.toEqual([])
-  const resumesAt = (partition: number): number => offsets.find((one) => one.partition === partition)?.offset ?? 0
+  const resumesAt = (partition: number): number => offsets.find((entry) => entry.partition === partition)?.offset ?? 0
   const reread = new Set(orders.filter(({ partition, offset }) => offset >= resumesAt(partition)).map(idOf))
   const copied = new Set(orders.map(idOf))
   const before = shop.ledger.orders()
@@ -176,8 +176,8 @@ async function writeOffReminders(
   const missing = [...copied].filter((id) => chances(id) === 0).map(latePayment)
   const paymentsBefore = shop.ledger.payments().length
   return (facts) => {
-    const payments = facts.payments.map((one, at) =>
-      at < paymentsBefore && waiting.has(one.orderId) ? latePayment(one.orderId) : one,
+    const payments = facts.payments.map((payment, at) =>
+      at < paymentsBefore && waiting.has(payment.orderId) ? latePayment(payment.orderId) : payment,
     )
     const byOrder = Map.groupBy(facts.paymentReminders, ({ orderId }) => orderId)
     const paymentReminders = [...byOrder].flatMap(([id, all]) =>

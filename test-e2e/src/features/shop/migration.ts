@@ -53,7 +53,7 @@ async function cutOver(deployment: Deployment, second: ShopSite): Promise<void> 
   for (const [service, group] of Object.entries(CONSUMERS) as [keyof typeof CONSUMERS, string][]) {
     await shop.stop(service)
     await untilStatus(second.site, `the group ${group} to be ready`, ({ groups }) =>
-      groups.some((one) => one.group === group && one.state === 'ready'),
+      groups.some((status) => status.group === group && status.state === 'ready'),
     )
     pointTo(deployment, service, second)
     shop.start(service)

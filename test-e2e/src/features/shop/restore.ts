@@ -136,6 +136,6 @@ function writeOff(facts: Facts, loss: Loss): Facts {
     return billed.map(({ cents }) => ({ ...row, orders: 1, cents }))
   })
   const { from, to } = loss.payments
-  const payments = facts.payments.map((one, at) => (at >= from && at < to ? latePayment(one.orderId) : one))
+  const payments = facts.payments.map((payment, at) => (at >= from && at < to ? latePayment(payment.orderId) : payment))
   return { ...facts, orders, revenue, payments, emailsSent: facts.emailsSent.filter((id) => !goneIds.has(id)) }
 }

@@ -33,8 +33,10 @@ const stack = new AsyncDisposableStack()
 cleanAtSignal(() => stack.disposeAsync())
 try {
   const lines = Object.entries(FEW_PARTITIONS).map((entry) => entry.join('='))
-  const cluster = stack.adopt(await ProcessCluster.start(1, lines), (one) => one.stop())
-  const worker = stack.adopt(await KillableWorker.create(cluster.directory), (one) => one.process.kill('SIGKILL'))
+  const cluster = stack.adopt(await ProcessCluster.start(1, lines), (resource) => resource.stop())
+  const worker = stack.adopt(await KillableWorker.create(cluster.directory), (resource) =>
+    resource.process.kill('SIGKILL'),
+  )
   await worker.configure({ bootstrap: cluster.bootstrap, isExact: false, sessionMs: 60_000 })
   const fixture = stack.use(await Fixture.start(database, worker, cluster.bootstrap))
   say(`${countText(rows)} rows in ${database}`)

@@ -50,7 +50,9 @@ export class TieredCluster {
   offloaded(topic: string, maxLocalBytes: number): Promise<readonly LogDirReplica[]> {
     return waitFor(`the uploads and local deletions of ${topic}`, 180_000, async () => {
       const directories = await this.client.admin.logDirs.describe(this.cluster.nodes.map(({ id }) => id))
-      const replicas = directories.flatMap((directory) => directory.replicas).filter((one) => one.topic === topic)
+      const replicas = directories
+        .flatMap((directory) => directory.replicas)
+        .filter((replica) => replica.topic === topic)
       const late = replicas.find(({ bytes, remote }) => bytes > maxLocalBytes || remote?.pendingBytes !== 0)
       if (late !== undefined) throw new Error(JSON.stringify(late))
       return replicas

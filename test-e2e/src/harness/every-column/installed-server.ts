@@ -73,7 +73,7 @@ async function preparePostgres({ home, directory, port }: Installation): Promise
     'jit=off',
     'fsync=off',
   ]
-  return withoutRoot([...server, ...settings.flatMap((one) => ['-c', one])])
+  return withoutRoot([...server, ...settings.flatMap((setting) => ['-c', setting])])
 }
 
 async function prepareMysql({ home, directory, port }: Installation): Promise<readonly string[]> {
@@ -121,7 +121,7 @@ async function stopProcess(child: ChildProcess): Promise<void> {
   if (child.exitCode !== null || child.signalCode !== null) return
   const gone = once(child, 'exit')
   // SIGINT is PostgreSQL's fast shutdown; its child processes would outlive a SIGKILL for a while. MySQL needs SIGTERM.
-  child.kill(child.spawnargs.some((one) => one.endsWith('mysqld')) ? 'SIGTERM' : 'SIGINT')
+  child.kill(child.spawnargs.some((arg) => arg.endsWith('mysqld')) ? 'SIGTERM' : 'SIGINT')
   await gone
 }
 

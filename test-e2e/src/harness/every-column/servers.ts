@@ -126,7 +126,7 @@ async function mysql(name: 'mysql' | 'mariadb', server: Started): Promise<Server
   const { DATABASE: database = '' } = server.settings
   const sql = await connect(name, server)
   const columns = name === 'mysql' ? MYSQL_COLUMNS : MARIADB_COLUMNS
-  const quote = (one: string): string => `\`${one.replaceAll('`', '``')}\``
+  const quote = (identifier: string): string => `\`${identifier.replaceAll('`', '``')}\``
   const renamings = columns.flatMap((column) =>
     column.renamed === undefined
       ? []

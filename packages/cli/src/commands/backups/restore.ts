@@ -259,19 +259,21 @@ function topicRow(
   pointAt: number | null,
 ): readonly (string | number)[] {
   const restored = partitions.reduce((sum, { startOffset, endOffset }) => sum + endOffset - startOffset, 0)
-  const missing = partitions.reduce((sum, one) => sum + one.missing, 0)
+  const missing = partitions.reduce((sum, partition) => sum + partition.missing, 0)
   const completeUntil = earliest(
     isInPoint
       ? [pointAt]
-      : partitions.map((one) => (one.missing === 0 ? (one.countedAt ?? one.lastTimestamp) : one.lastTimestamp)),
+      : partitions.map((partition) =>
+          partition.missing === 0 ? (partition.countedAt ?? partition.lastTimestamp) : partition.lastTimestamp,
+        ),
   )
-  const countedAt = earliest(partitions.map((one) => one.countedAt))
+  const countedAt = earliest(partitions.map((partition) => partition.countedAt))
   return [
     name,
     replicationFactor,
     restored,
     sizeText(bytes),
-    ...(partitions.some((one) => one.isDamaged)
+    ...(partitions.some((partition) => partition.isDamaged)
       ? ['damaged', 'unknown']
       : [isInPoint || isTiered ? completeUntil : `empty: not ${pointAt === null ? 'tiered' : 'covered'}`, missing]),
     countedAt,

@@ -34,6 +34,11 @@ function printReport(report: UndeleteReport): void {
   printList('Notes:', notes)
   printTable(
     ['PARTITION', 'START', 'END', 'MISSING'],
-    partitions.map((one) => [one.partition, one.startOffset, one.endOffset, isComplete ? 0 : `${one.missing} or more`]),
+    partitions.map((restored) => [
+      restored.partition,
+      restored.startOffset,
+      restored.endOffset,
+      isComplete ? 0 : `${restored.missing} or more`,
+    ]),
   )
 }

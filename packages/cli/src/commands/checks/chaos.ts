@@ -158,8 +158,8 @@ function checkPossible(environment: Environment, { faults }: ChaosCommandOptions
 function splitList(text = ''): readonly string[] {
   return text
     .split(',')
-    .map((one) => one.trim())
-    .filter((one) => one !== '')
+    .map((item) => item.trim())
+    .filter((item) => item !== '')
 }
 
 function printReport(report: ChaosReport, files: ReportFiles): void {
@@ -171,7 +171,7 @@ function printReport(report: ChaosReport, files: ReportFiles): void {
     durationText(longestStopMs),
   ])
   if (rows.length > 0) printTable(['FAULT', 'TIMES', 'ACTIVE', 'OPERATIONS', 'LONGEST TIME WITHOUT A WRITE'], rows)
-  for (const [reason, skipped] of Map.groupBy(report.skipped, (one) => one.reason))
+  for (const [reason, skipped] of Map.groupBy(report.skipped, (fault) => fault.reason))
     print(`skipped: ${skipped.map(({ kind }) => kind).join(', ')}, because ${reason}\n`)
   const { violations } = report
   print(`\nviolations  ${violations.length === 0 ? 'none' : violations.length}\n`)

@@ -35,8 +35,8 @@ async function loadPrograms(file: string): Promise<Description[]> {
   try {
     found = file.toLowerCase().endsWith('.json')
       ? [JSON.parse(readText(file))]
-      : [...new Set(Object.values((await import(pathToFileURL(file).href)) as object))].map((one) =>
-          isApp(one) ? one.describe('json') : null,
+      : [...new Set(Object.values((await import(pathToFileURL(file).href)) as object))].map((exported) =>
+          isApp(exported) ? exported.describe('json') : null,
         )
   } catch (error) {
     throw new UsageError(`${file} cannot be read: ${(error as Error).message}`, FIX)

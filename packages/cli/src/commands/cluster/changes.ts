@@ -72,7 +72,7 @@ function isWanted({ user, changes }: ChangeRecord, options: ChangesOptions): boo
 
 /** Whether a change affects the topic, including changes to a group's offsets for it. */
 function isAbout({ type, name, partitions = [] }: Change, topic: string): boolean {
-  return (type === 'topic' && name === topic) || partitions.some((one) => one.topic === topic)
+  return (type === 'topic' && name === topic) || partitions.some((partition) => partition.topic === topic)
 }
 
 function toRows({ time, user, host, clientId, changes }: ChangeRecord): readonly string[][] {

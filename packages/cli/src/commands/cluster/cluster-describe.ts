@@ -62,7 +62,7 @@ async function fetchReport(admin: Client['admin'], broker: number): Promise<Repo
 function describeBroker({ topics, logDirs }: ClusterView, broker: ClusterView['brokers'][number]) {
   const { id, host, port, rack, isRunning, isOpen } = broker
   const partitions = topics.flatMap((topic) => topic.partitions)
-  const own = logDirs.filter((one) => one.broker === id)
+  const own = logDirs.filter((logDir) => logDir.broker === id)
   const stored = own.flatMap(({ replicas }) => replicas).reduce((sum, { bytes }) => sum + bytes, 0)
   return {
     broker: id,

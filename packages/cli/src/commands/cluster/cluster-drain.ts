@@ -49,11 +49,11 @@ export async function drain(id: number, options: DrainOptions): Promise<void> {
     throw new UsageError('--remove cannot be combined with --cancel or --dry-run.', 'Use one of them.')
   await withClient(options, async (client) => {
     const view = await viewCluster(client.admin)
-    const broker = view.brokers.find((one) => one.id === id)
+    const broker = view.brokers.find((candidate) => candidate.id === id)
     if (broker === undefined)
       throw new UsageError(
         `Broker ${id} is not registered.`,
-        `The brokers are ${view.brokers.map((one) => one.id).join(', ')}.`,
+        `The brokers are ${view.brokers.map((registered) => registered.id).join(', ')}.`,
       )
     if (options.cancel === true) return cancel(client, id, options)
     await rejectHidden(client, view, id)
@@ -121,7 +121,7 @@ async function announceRemoval({ admin }: Client, id: number): Promise<boolean> 
 }
 
 async function removeVoter({ admin }: Client, { id, options }: Drain): Promise<void> {
-  const voter = (await admin.quorum.describe()).voters.find((one) => one.id === id)
+  const voter = (await admin.quorum.describe()).voters.find((candidate) => candidate.id === id)
   if (voter === undefined) return
   await admin.quorum.removeVoter({ id, directoryId: voter.directoryId }, LONG_TIMEOUT)
   if (options.json === true) printJson({ event: 'voteRemoved', broker: id })
@@ -163,5 +163,5 @@ async function cancel(client: Client, id: number, options: DrainOptions): Promis
  */
 async function isObserver({ admin }: Client, id: number): Promise<boolean> {
   const members = await admin.quorum.describe().then(quorumMembers, () => [])
-  return members.some((one) => one.id === id && one.role === 'observer' && one.address !== null)
+  return members.some((member) => member.id === id && member.role === 'observer' && member.address !== null)
 }

@@ -166,10 +166,12 @@ function printPlan(shown: ClusterPlan, { json }: ClusterOptions): void {
   const { changes, extra, warnings } = shown
   const lines = [
     ...changes.flatMap(changeLines),
-    ...extra.map((one) => `? ${resourceText(one)}${one.field ? `: ${one.field}` : ''} is not in the file`),
+    ...extra.map(
+      (resource) => `? ${resourceText(resource)}${resource.field ? `: ${resource.field}` : ''} is not in the file`,
+    ),
   ]
   const counts = Object.keys(SIGNS).map(
-    (action) => `${countText(changes.filter((one) => one.action === action).length)} to ${action}`,
+    (action) => `${countText(changes.filter((change) => change.action === action).length)} to ${action}`,
   )
   if (extra.length > 0) counts.push(`${countText(extra.length)} not in the file and left alone`)
   const risks = new Set(changes.flatMap((change) => change.risks.map(({ type }) => type)))

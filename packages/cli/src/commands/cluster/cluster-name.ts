@@ -33,5 +33,5 @@ export async function readClusterName(admin: Admin, source?: ConfigEntry['source
         fix: 'Upgrade all nodes of Millrace, or identify the cluster by the ID that millrace health prints.',
       },
     )
-  return entry.synonyms?.find((one) => source === undefined || one.source === source)?.value || null
+  return entry.synonyms?.find((synonym) => source === undefined || synonym.source === source)?.value || null
 }

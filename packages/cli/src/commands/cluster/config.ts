@@ -29,12 +29,12 @@ export function explainConfig(key: string | undefined, options: ExplainOptions):
   const { settings, problems, warnings } = nodeSettings(options)
   const keys = [...BROKER_KEYS.values()].filter(({ name }) => key === undefined || name === key)
   const explained = keys.map((each) => explain(each, settings.get(each.name)))
-  const isShown = (one: ExplainedSetting): boolean =>
-    key !== undefined || options.all === true || one.value !== one.default
+  const isShown = (setting: ExplainedSetting): boolean =>
+    key !== undefined || options.all === true || setting.value !== setting.default
   const shown = explained.filter(isShown).sort((a, b) => (a.key < b.key ? -1 : 1))
-  for (const one of shown) {
-    if (options.json === true) printJson(one)
-    else print(`${formatSetting(one)}\n`)
+  for (const setting of shown) {
+    if (options.json === true) printJson(setting)
+    else print(`${formatSetting(setting)}\n`)
   }
   if (shown.length === 0) printError('All settings have their defaults.\n')
   warnings.forEach(note)

@@ -29,8 +29,8 @@ export async function describeQuorum(options: ClusterOptions): Promise<void> {
 export async function addController(id: number, options: ClusterOptions): Promise<void> {
   await withClient(options, async ({ admin }) => {
     const { voters, observers, nodes } = await admin.quorum.describe()
-    const observer = observers.find((one) => one.id === id)
-    const voter = voters.find((one) => one.id === id)
+    const observer = observers.find((member) => member.id === id)
+    const voter = voters.find((member) => member.id === id)
     // An earlier, interrupted command may already have added the voter.
     if (observer === undefined && voter !== undefined)
       return report(options, { id, directoryId: voter.directoryId, added: false }, 'is already a voter')
@@ -69,14 +69,14 @@ async function isOnlyBroker(admin: Admin, id: number): Promise<boolean> {
 export async function removeController(id: number, options: ClusterOptions & ConfirmOptions): Promise<void> {
   await withClient(options, async ({ admin }) => {
     const { voters, observers } = await admin.quorum.describe()
-    const voter = voters.find((one) => one.id === id)
-    const observer = observers.find((one) => one.id === id)
+    const voter = voters.find((member) => member.id === id)
+    const observer = observers.find((member) => member.id === id)
     // An earlier, interrupted command may already have removed the voter, which then keeps running as an observer.
     if (voter === undefined && observer !== undefined)
       return report(options, { id, directoryId: observer.directoryId, removed: false }, 'is not a voter')
     if (voter === undefined)
       throw new MillraceError('REQUEST_REFUSED', `Controller ${id} is not a voter.`, {
-        fix: `The voters are ${voters.map((one) => one.id).join(', ')}.`,
+        fix: `The voters are ${voters.map((member) => member.id).join(', ')}.`,
       })
     const others = voters.filter((other) => other !== voter).map((other) => other.id)
     const effects = () => [

@@ -80,8 +80,8 @@ function progressPrinter(): (progress: VerifyProgress) => void {
 function printReport(report: VerifyReport, { repair }: VerifyOptions): void {
   const { connector, kind, result, tables, advice } = report
   const rows = tables.map(({ table, rows: count, differences: { missing, surplus, changed }, unverified }) => {
-    const isWhole = unverified.some((one) => one.count === undefined)
-    const open = unverified.reduce((sum, one) => sum + (one.count ?? 0), 0)
+    const isWhole = unverified.some((entry) => entry.count === undefined)
+    const open = unverified.reduce((sum, entry) => sum + (entry.count ?? 0), 0)
     return [table, ...[count, missing, surplus, changed].map(String), isWhole ? 'all' : String(open)]
   })
   if (rows.length > 0) printTable(['TABLE', 'ROWS', 'MISSING', 'SURPLUS', 'CHANGED', 'NOT VERIFIED'], rows)

@@ -102,7 +102,7 @@ export interface Connector {
 
 /** Reads connectors from a JSON file that holds one `{ "name": …, "config": { … } }` object or an array of them. */
 export function readConnectors(path: string): readonly Connector[] {
-  return [readJson(path, LIST_FORM)].flat().map((one) => parseConnector(path, one))
+  return [readJson(path, LIST_FORM)].flat().map((entry) => parseConnector(path, entry))
 }
 
 const LIST_FORM = 'Write [{ "name": "…", "config": { … } }].'
@@ -217,11 +217,11 @@ function readConfig(path: string, name: string): Readonly<Record<string, unknown
   const form = 'Give the configuration as { "connector.class": "…", … }, or as key=value lines.'
   const json = readConfigFile(path, form)
   if (Array.isArray(json)) {
-    const connectors = json.map((one) => parseConnector(path, one))
-    const wanted = connectors.find((one) => one.name === name)
+    const connectors = json.map((entry) => parseConnector(path, entry))
+    const wanted = connectors.find((connector) => connector.name === name)
     if (wanted !== undefined) return wanted.config
     throw new UsageError(
-      `${path} has no connector ${name}, but ${connectors.map((one) => one.name).join(', ') || 'none'}.`,
+      `${path} has no connector ${name}, but ${connectors.map((connector) => connector.name).join(', ') || 'none'}.`,
       `Give one of these names. To create all beside a new cluster: millrace dev --connectors ${commandText(path)}`,
     )
   }

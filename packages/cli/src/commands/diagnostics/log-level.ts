@@ -64,10 +64,10 @@ async function onNodes(
         ),
       ),
     )
-    const failures = outcomes.filter((one) => 'error' in one)
+    const failures = outcomes.filter((outcome) => 'error' in outcome)
     if (failures[0] !== undefined && failures.length === ids.length) throw failures[0].error
     printRows(
-      outcomes.filter((one) => 'levels' in one),
+      outcomes.filter((outcome) => 'levels' in outcome),
       options,
     )
     for (const { node, error } of failures) {

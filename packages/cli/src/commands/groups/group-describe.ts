@@ -100,7 +100,7 @@ async function offsetRows({ admin }: Client, group: GroupDescription): Promise<r
 }
 
 async function shareOffsetRows(admin: Admin, groupId: string): Promise<readonly OffsetRow[]> {
-  const epochs = new Map((await admin.shareGroups.offsets(groupId)).map((one) => [key(one), one.leaderEpoch]))
+  const epochs = new Map((await admin.shareGroups.offsets(groupId)).map((entry) => [key(entry), entry.leaderEpoch]))
   return (await admin.groups.lag(groupId)).partitions.map(({ offset, end, lag, member, ...topicPartition }) => ({
     ...topicPartition,
     committed:

@@ -60,13 +60,13 @@ export async function groupRebalances(name: string, options: LagOptions & { read
   print('\n')
   printTable(
     ['STARTED', 'GENERATION', 'TOOK', 'MEMBERS', 'MOVED', 'CAUSE'],
-    rebalances.map((one) => [
-      one.startedAt,
-      one.generation,
-      durationText(one.durationMs),
-      one.members,
-      one.moved ?? '-',
-      causesText(one.causes),
+    rebalances.map((rebalance) => [
+      rebalance.startedAt,
+      rebalance.generation,
+      durationText(rebalance.durationMs),
+      rebalance.members,
+      rebalance.moved ?? '-',
+      causesText(rebalance.causes),
     ]),
   )
   if (options.moves === true) for (const { generation, moves } of rebalances) printMoves(generation, moves)
@@ -141,7 +141,9 @@ async function showAll(endpoints: readonly HttpEndpoint[], options: LagOptions):
     options,
   )
   const groups = summaries.map((summary) => ({ ...summary, retries: retries.get(summary.group) }))
-  const failed = responses.filter((one) => one.status === 'rejected').map(({ reason }) => reason as MillraceError)
+  const failed = responses
+    .filter((response) => response.status === 'rejected')
+    .map(({ reason }) => reason as MillraceError)
   const [first] = failed
   if (options.json === true) for (const group of groups) printJson(group)
   else if (groups.length > 0) printSummaries(groups)
@@ -199,17 +201,17 @@ function showGroup(group: WithRetries<GroupLag>): void {
     'CLIENT-ID',
     'HOST',
   ]
-  const rows = group.partitions.map((one) => [
-    one.topic,
-    one.partition,
-    one.status,
-    one.offset,
-    one.logEnd ?? '-',
-    one.lag ?? '-',
-    secondsCell(one.lagSeconds),
-    retentionText(one),
-    one.clientId ?? '-',
-    one.host ?? '-',
+  const rows = group.partitions.map((partition) => [
+    partition.topic,
+    partition.partition,
+    partition.status,
+    partition.offset,
+    partition.logEnd ?? '-',
+    partition.lag ?? '-',
+    secondsCell(partition.lagSeconds),
+    retentionText(partition),
+    partition.clientId ?? '-',
+    partition.host ?? '-',
   ])
   printTable(titles, rows)
   print('\n')

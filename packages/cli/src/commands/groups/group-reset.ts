@@ -68,10 +68,10 @@ function resetEffects(committed: readonly NewOffset[], plan: readonly NewOffset[
  * Kafka's tool.
  */
 function printReplaced(committed: readonly NewOffset[], plan: readonly NewOffset[]): void {
-  const before = new Map(committed.map((one) => [text(one), one.offset]))
-  for (const one of plan) {
-    const offset = before.get(text(one)) ?? one.offset
-    if (offset !== one.offset) printError(changeLine(`offset of ${text(one)}`, offset, one.offset))
+  const before = new Map(committed.map((entry) => [text(entry), entry.offset]))
+  for (const planned of plan) {
+    const offset = before.get(text(planned)) ?? planned.offset
+    if (offset !== planned.offset) printError(changeLine(`offset of ${text(planned)}`, offset, planned.offset))
   }
 }
 
@@ -133,7 +133,9 @@ async function planned(
       return resolveOffsets(admin, topicPartitions, { offset: target.by })
     case 'shift':
       return resolveOffsets(admin, topicPartitions, {
-        offsets: topicPartitions.map((one) => shiftOffset(one, committedOffsets.get(text(one)), target.by)),
+        offsets: topicPartitions.map((topicPartition) =>
+          shiftOffset(topicPartition, committedOffsets.get(text(topicPartition)), target.by),
+        ),
       })
     case 'plan':
       return resolveOffsets(admin, target.offsets, { offsets: target.offsets.map(({ offset }) => offset) })
@@ -170,12 +172,12 @@ function shiftOffset(topicPartition: TopicPartition, committedOffsets: number | 
 async function resolveOffsets(
   ...[admin, topicPartitions, to]: Parameters<typeof planOffsets>
 ): Promise<readonly NewOffset[]> {
-  return (await planOffsets(admin, topicPartitions, to)).map((one, at) => {
-    if (one === null) throw unavailableError(topicPartitions[at] as TopicPartition)
-    const { topic, partition, offset, start, end, wanted } = one
-    if (wanted === null) warn(`${text(one)} has no record at or after that time. The latest offset is used.`)
+  return (await planOffsets(admin, topicPartitions, to)).map((planned, at) => {
+    if (planned === null) throw unavailableError(topicPartitions[at] as TopicPartition)
+    const { topic, partition, offset, start, end, wanted } = planned
+    if (wanted === null) warn(`${text(planned)} has no record at or after that time. The latest offset is used.`)
     else if (offset !== wanted)
-      warn(`offset ${wanted} is outside ${text(one)}, which has offsets ${start} to ${end}. ${offset} is used.`)
+      warn(`offset ${wanted} is outside ${text(planned)}, which has offsets ${start} to ${end}. ${offset} is used.`)
     return { topic, partition, offset }
   })
 }

@@ -60,7 +60,7 @@ export function isConsumerGroup({ protocolType }: { readonly protocolType: strin
 function parseChoices(option: string, given: true | string | undefined, known: readonly string[]): Set<string> | null {
   if (given === undefined || given === true) return null
   const names = given.split(',').map((name) => name.trim().toLowerCase())
-  const found = names.map((name) => known.find((one) => one.toLowerCase() === name))
+  const found = names.map((name) => known.find((choice) => choice.toLowerCase() === name))
   const unknown = names[found.indexOf(undefined)]
   if (unknown !== undefined) throw new UsageError(`${option}: "${unknown}" is unknown`, `Use ${known.join(', ')}.`)
   return new Set(found as string[])

@@ -38,7 +38,9 @@ export async function status(options: StatusOptions): Promise<void> {
     if (source !== null && copied.length > 0)
       problems.push(
         ...(await findUncopied(source, target, copied)),
-        ...(await checkAccess({ source, target })).flatMap((one) => (one.blocksPromotion ? one.message : [])),
+        ...(await checkAccess({ source, target })).flatMap((finding) =>
+          finding.blocksPromotion ? finding.message : [],
+        ),
       )
     const found = { copies, groups, problems }
     if (listProblems(found).length > 0) commandProcess().exitCode = 1

@@ -84,12 +84,13 @@ export async function verify(names: readonly string[], options: MigrateOptions):
     const topics = await matchMirrorTopics(target, names)
     let [partitions, records, different] = [0, 0, 0]
     await withProgress(`Comparing ${pluralize(topics.length, 'topic')}`, async (onRecords) => {
-      for await (const one of verifyMove({ source, target }, topics, { onRecords })) {
+      for await (const comparison of verifyMove({ source, target }, topics, { onRecords })) {
         partitions++
-        records += one.records
-        if (one.difference !== null) different++
-        if (options.json === true) printJson(one)
-        else if (one.difference !== null) print(`${one.topic}-${one.partition} differs: ${one.difference}\n`)
+        records += comparison.records
+        if (comparison.difference !== null) different++
+        if (options.json === true) printJson(comparison)
+        else if (comparison.difference !== null)
+          print(`${comparison.topic}-${comparison.partition} differs: ${comparison.difference}\n`)
       }
     })
     if (different > 0) commandProcess().exitCode = 1

@@ -86,7 +86,7 @@ function check({ nodes, port, topic = [] }: DevOptions): void {
       `--port: there is no port ${port + nodes - 1}.`,
       `Choose a port from 1 to ${65_536 - nodes}: the nodes use consecutive ports.`,
     )
-  const problem = topic.map(topicNameProblem).find((one) => one !== null)
+  const problem = topic.map(topicNameProblem).find((reason) => reason !== null)
   if (problem !== undefined)
     throw new UsageError(`--topic: ${problem}.`, 'Give one name, and repeat the option for more.')
 }
@@ -185,7 +185,7 @@ async function createTopics(bootstrap: readonly string[], { topic }: DevOptions)
   const names = [...new Set(topic ?? [FIRST_TOPIC])]
   await using client = createClient({ bootstrap, clientId: CLIENT_ID })
   const existing = new Set((await client.admin.listTopics()).map(({ name }) => name))
-  for (const name of names.filter((one) => !existing.has(one)))
+  for (const name of names.filter((candidate) => !existing.has(candidate)))
     await client.admin.createTopic({ name }).catch((error: unknown) => {
       // A client that connected as soon as the port opened may have created the topic already.
       if (!(error instanceof KafkaError) || error.code !== ErrorCode.TOPIC_ALREADY_EXISTS) throw error

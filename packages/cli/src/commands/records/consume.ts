@@ -103,7 +103,7 @@ async function reportBeyondEnd(
 ): Promise<void> {
   if (position.length === 0 || position.some((selection) => selection.offset !== offset)) return
   const ends = await admin.partitionOffsets(position, 'latest')
-  const end = Math.max(...ends.map((one) => one ?? Number.POSITIVE_INFINITY))
+  const end = Math.max(...ends.map((endOffset) => endOffset ?? Number.POSITIVE_INFINITY))
   if (end >= offset) return
   printError(`No records were read: offset ${offset} is beyond the end offset ${end}.\n`)
 }

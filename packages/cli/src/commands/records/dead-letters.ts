@@ -75,14 +75,14 @@ async function reportNoMatch(client: Client, topic: string, options: FilterOptio
 function printCauses({ topic, causes, total, waiting, ...list }: DeadLetterList): void {
   printTable(
     ['CAUSE', 'RECORDS', 'WAITING', 'ORIGIN', 'FAILED-IN', 'LAST', 'ERROR'],
-    causes.map((one) => [
-      one.id,
-      one.total,
-      one.waiting,
-      oneLine(one.origin),
-      oneLine(one.failedIn),
-      timeText(one.lastTimestamp),
-      oneLine(errorText(one)),
+    causes.map((cause) => [
+      cause.id,
+      cause.total,
+      cause.waiting,
+      oneLine(cause.origin),
+      oneLine(cause.failedIn),
+      timeText(cause.lastTimestamp),
+      oneLine(errorText(cause)),
     ]),
   )
   const others = formatCounts([
@@ -95,7 +95,7 @@ function printCauses({ topic, causes, total, waiting, ...list }: DeadLetterList)
     note(`The table omits further causes with ${pluralize(list.ungrouped, 'dead letter')}. Use a filter to see them.`)
   if (list.sentUnknown !== null)
     note(`Dead letters that were sent back count as waiting: ${displayName(list.sentUnknown)}`)
-  const next = causes.find((one) => one.waiting > 0)
+  const next = causes.find((cause) => cause.waiting > 0)
   if (next !== undefined)
     note(
       `Next: millrace dead-letters send-back ${topic} --origin ${commandText(oneLine(next.origin))} --cause ${next.id} --dry-run`,

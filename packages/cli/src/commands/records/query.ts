@@ -76,7 +76,7 @@ export async function query(sql: string, options: QueryOptions): Promise<void> {
       await writeOut(print(columns, []))
       for await (const some of rows) await writeOut(print(columns, some))
       for (const topic of seen) report(topic)
-      for (const one of await notes()) printNote(withAdvice(one, bounds), format)
+      for (const resultNote of await notes()) printNote(withAdvice(resultNote, bounds), format)
     }).catch((error: unknown) => {
       clear()
       throw error
@@ -122,8 +122,11 @@ function follow(client: Client, sql: string, { sinceMs, format, ...options }: Fo
   const print = rowPrinter(format)
   const onRows = (columns: readonly string[], rows: readonly QueryRow[]): Promise<void> =>
     writeOut(print(columns, rows))
-  const onNote = (one: ResultNote): void =>
-    printNote({ ...one, message: `${one.message.replace(/\.?$/, '.')} Later ones are not reported.` }, format)
+  const onNote = (resultNote: ResultNote): void =>
+    printNote(
+      { ...resultNote, message: `${resultNote.message.replace(/\.?$/, '.')} Later ones are not reported.` },
+      format,
+    )
   return followQuery(client, sql, { ...options, from, onRows, onNote })
 }
 
@@ -133,14 +136,17 @@ function report({ topic, records, ofRecords, bytes, firstMs, lastMs }: ScanStats
   note(`Read ${countText(records)} of ${pluralize(ofRecords, 'record')} of ${topic}, ${sizeText(bytes)}${times}.`)
 }
 
-function withAdvice(one: ResultNote, { maxRecords }: { readonly maxRecords?: number | undefined }): ResultNote {
-  if (one.kind !== 'record-limit' || maxRecords !== undefined) return one
-  return { ...one, message: `${one.message} For others use --since 1h, --limit 100000 or --from earliest.` }
+function withAdvice(resultNote: ResultNote, { maxRecords }: { readonly maxRecords?: number | undefined }): ResultNote {
+  if (resultNote.kind !== 'record-limit' || maxRecords !== undefined) return resultNote
+  return {
+    ...resultNote,
+    message: `${resultNote.message} For others use --since 1h, --limit 100000 or --from earliest.`,
+  }
 }
 
 /** Prints a note on standard error, so that standard output has only rows, even with --json. */
-function printNote(one: ResultNote, format: RowFormat): void {
-  note(format === 'json' ? JSON.stringify({ note: one }) : one.message)
+function printNote(resultNote: ResultNote, format: RowFormat): void {
+  note(format === 'json' ? JSON.stringify({ note: resultNote }) : resultNote.message)
 }
 
 function utc(ms: number): string {

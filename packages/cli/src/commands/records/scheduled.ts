@@ -58,12 +58,12 @@ export async function listSchedules(options: ReadOptions): Promise<void> {
   if (summaries.length === 0) return note('No scheduled records were found.')
   printTable(
     ['TOPIC', 'WAITING', 'OVERDUE', 'FIRST-DUE', 'LAST-DUE'],
-    summaries.map((one) => [
-      one.topic,
-      one.waiting,
-      one.overdue,
-      timeText(one.firstDueMs ?? -1),
-      timeText(one.lastDueMs ?? -1),
+    summaries.map((summary) => [
+      summary.topic,
+      summary.waiting,
+      summary.overdue,
+      timeText(summary.firstDueMs ?? -1),
+      timeText(summary.lastDueMs ?? -1),
     ]),
   )
 }

@@ -30,7 +30,7 @@ export async function listTransactions(options: ListOptions): Promise<void> {
     throw new UsageError(`--open-for: "${options.openFor}" is not a duration`, 'Use a form such as 30s, 5m or PT5M.')
   await withClient(options, async ({ admin }) => {
     const found = await admin.transactions.list({ states, ...(openForMs === null ? {} : { openForMs }) })
-    if (options.json === true) for (const one of found) printJson(one)
+    if (options.json === true) for (const transaction of found) printJson(transaction)
     else if (found.length === 0) printError('No transactional ids were found.\n')
     else
       printTable(
@@ -72,7 +72,8 @@ function showIds(found: readonly TransactionDescription[], { json }: ClusterOpti
 }
 
 function showOpen(found: readonly PartitionTransaction[], { json }: ClusterOptions): void {
-  if (json === true) return found.forEach((one) => printJson({ ...one, hangs: one.transactionalId === null }))
+  if (json === true)
+    return found.forEach((transaction) => printJson({ ...transaction, hangs: transaction.transactionalId === null }))
   if (found.length === 0) return printError('No open transactions were found.\n')
   printTable(
     ['TOPIC', 'PARTITION', 'FIRST-OFFSET', 'PRODUCER-ID', 'LAST-WRITE', 'TRANSACTIONAL-ID'],

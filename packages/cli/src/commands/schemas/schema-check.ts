@@ -27,27 +27,27 @@ interface Conflict {
 export async function checkSchemas(first: string, files: readonly string[], options: GivenOptions): Promise<void> {
   const given = givenSchemas('millrace schema check', first, files, options)
   await withRegistry(options, async ({ admin }) => {
-    const dir = new Map(given.map((one) => [one.subject, one]))
+    const dir = new Map(given.map((entry) => [entry.subject, entry]))
     const known = new Map<string, number>()
-    for (const one of given)
-      await eachSchema(one, options, async () => {
-        const { subject, path } = one
-        const schema = toRegister(one, known)
+    for (const entry of given)
+      await eachSchema(entry, options, async () => {
+        const { subject, path } = entry
+        const schema = toRegister(entry, known)
         const level = await admin.compatibility(subject)
-        const comparesHere = usesUnregistered(one, dir, known)
+        const comparesHere = usesUnregistered(entry, dir, known)
         const same = comparesHere ? null : await admin.find(subject, schema)
         if (same !== null) known.set(subject, same.version)
         const check: CompatibilityCheck = comparesHere
-          ? (version) => compareUnregistered(admin, { schema: one, dir, version, level })
+          ? (version) => compareUnregistered(admin, { schema: entry, dir, version, level })
           : (version) => registryCheck(admin, { subject, schema, version })
         const all = same === null ? await listVersions(admin, subject) : []
         const { versions, conflicts, warnings } = same === null ? await compareVersions(all, level, check) : NOTHING
-        await admin.checkUsable(withUnregistered(one, dir, known))
+        await admin.checkUsable(withUnregistered(entry, dir, known))
         const compatible = conflicts.length === 0
         if (!compatible) commandProcess().exitCode = 1
         if (options.json === true)
           return printJson({ subject, file: path, compatible, level, versions, conflicts, warnings })
-        if (!compatible) return print(formatIncompatible(one, level, conflicts))
+        if (!compatible) return print(formatIncompatible(entry, level, conflicts))
         const why = same === null ? formatCompatible(level, versions) : `it is version ${same.version} already`
         print(`${path} can be registered for ${subject}: ${why}.\n`)
         for (const warning of warnings)

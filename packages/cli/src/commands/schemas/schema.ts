@@ -40,7 +40,9 @@ export async function showSchema(subject: string | undefined, options: ShowOptio
     const schema = await admin.schema(subject, options.version ?? 'latest')
     if (options.json === true) return printJson(schema)
     const { id, version, references } = schema
-    const uses = references.map((one) => `${one.name} (version ${one.version} of ${one.subject})`)
+    const uses = references.map(
+      (reference) => `${reference.name} (version ${reference.version} of ${reference.subject})`,
+    )
     printError(`Version ${version} of ${displayName(subject)}, id ${id}, ${schema.type}`)
     printError(uses.length === 0 ? '\n' : `, uses ${displayName(uses.join(', '))}\n`)
     printSchema(schema)
@@ -84,10 +86,10 @@ export async function registerSchemas(first: string, files: readonly string[], o
   const given = givenSchemas('millrace schema register', first, files, options)
   await withRegistry(options, async ({ admin }) => {
     const versions = new Map<string, number>()
-    for (const one of given)
-      await eachSchema(one, options, async () => {
-        const { subject, path } = one
-        const schema = toRegister(one, versions)
+    for (const entry of given)
+      await eachSchema(entry, options, async () => {
+        const { subject, path } = entry
+        const schema = toRegister(entry, versions)
         const before = await admin.find(subject, schema)
         const id = await admin.register(subject, schema)
         const version = (before ?? (await admin.find(subject, schema)))?.version ?? null

@@ -123,7 +123,7 @@ function listedAcls(options: AclOptions): readonly Grant[] {
       'Exactly one of --allow, --deny and --for is required.',
       'Use --allow read,write, for example.',
     )
-  const operations = (allow ?? deny ?? '').split(',').map((one) => one.trim().toLowerCase() as NewAcl['operation'])
+  const operations = (allow ?? deny ?? '').split(',').map((name) => name.trim().toLowerCase() as NewAcl['operation'])
   return resources.flatMap((resource) =>
     operations.map((operation) => ({
       ...resource,

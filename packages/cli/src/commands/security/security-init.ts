@@ -109,7 +109,10 @@ export function initSecurity(dir: string, options: InitOptions): void {
 /** Adds the registry URLs to the administrator's properties file, and returns the lines to print about the services. */
 function announceServices(path: string, layouts: readonly NodeLayout[], { containers }: Topology): string {
   const urls = layouts.map((layout) => serviceUrls(readNode(path, layout), layout))
-  const [registry, [console]] = [urls.flatMap((one) => one.registry).join(), urls.flatMap((one) => one.console)]
+  const [registry, [console]] = [
+    urls.flatMap((nodeUrls) => nodeUrls.registry).join(),
+    urls.flatMap((nodeUrls) => nodeUrls.console),
+  ]
   const file = join(path, ADMIN)
   // Skip this for containers, because their host names do not resolve on the host machine.
   if (registry !== '' && containers !== true && !readSettings(file)?.has('schema.registry.url'))
@@ -208,7 +211,7 @@ function buildLayouts(
 }
 
 function splitList(text: string): string[] {
-  return text.split(',').map((one) => one.trim())
+  return text.split(',').map((item) => item.trim())
 }
 
 function caIn(path: string): CertificateAuthority {

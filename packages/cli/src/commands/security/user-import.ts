@@ -44,7 +44,7 @@ async function warnOfRemoved({ admin }: Client, removed: DumpedUsers['removed'])
   if (removed.length === 0) return
   const own = new Map((await admin.scram.list()).map(({ user, credentials }) => [user, credentials]))
   for (const { user, mechanism } of removed)
-    if (own.get(user)?.some((one) => one.mechanism === mechanism) === true)
+    if (own.get(user)?.some((credential) => credential.mechanism === mechanism) === true)
       note(
         `${user} was removed at the source, but can still authenticate here. To remove it: millrace user remove ${user} --mechanism ${mechanism}`,
       )

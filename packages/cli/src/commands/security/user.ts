@@ -39,7 +39,7 @@ export async function listUsers(options: ClusterOptions): Promise<void> {
 export async function addUser(user: string, options: AddUserOptions): Promise<void> {
   const password = await newPassword(user, options.passwordFile)
   await withClient(options, async ({ admin }, { sasl }) => {
-    const known = (await admin.scram.list()).some((one) => one.user === user)
+    const known = (await admin.scram.list()).some((entry) => entry.user === user)
     // Update the mechanism that this command logs in with first. If it is interrupted while changing its own password,
     // it can then be rerun with the new password.
     const mechanisms = selectedMechanisms(options).toSorted(
@@ -55,7 +55,7 @@ export async function addUser(user: string, options: AddUserOptions): Promise<vo
 /** Removes a user, or only the user's credential for one mechanism. */
 export async function removeUser(user: string, options: UserOptions & ConfirmOptions): Promise<void> {
   await withClient(options, async ({ admin }, { sasl }) => {
-    const credentials = (await admin.scram.list()).find((one) => one.user === user)?.credentials ?? []
+    const credentials = (await admin.scram.list()).find((entry) => entry.user === user)?.credentials ?? []
     const mechanisms = selectedMechanisms(options).filter((name) =>
       credentials.some(({ mechanism }) => mechanism === name),
     )

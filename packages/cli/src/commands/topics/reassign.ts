@@ -20,7 +20,7 @@ interface ReassignOptions extends ClusterOptions {
 export async function reassign(topic: string | undefined, options: ReassignOptions): Promise<void> {
   if (options.fromFile !== undefined) return reassignFromFile(options.fromFile, topic, options)
   const { partition: named = [], brokers, cancel = false } = options
-  const requested = [named.some((one) => one.includes('=')), brokers !== undefined, cancel].filter(Boolean).length
+  const requested = [named.some((arg) => arg.includes('=')), brokers !== undefined, cancel].filter(Boolean).length
   if (requested > 1)
     throw new UsageError('--partition N=BROKERS, --brokers and --cancel cannot be combined.', 'Use one of them.')
   if (topic === undefined && (requested > 0 || named.length > 0))
@@ -43,12 +43,12 @@ async function reassignFromFile(file: string, topic: string | undefined, options
       'The file lists the partitions.',
     )
   const targets = readReassignments(file)
-  const other = targets.find((one) => topic !== undefined && one.topic !== topic)
+  const other = targets.find((target) => topic !== undefined && target.topic !== topic)
   if (other !== undefined)
     throw new UsageError(`${file} has partitions of topic ${other.topic}.`, `Omit ${topic} to apply the whole file.`)
   await withClient(options, async (client) => {
     const plan = new Map<string, readonly PartitionMove[]>()
-    for (const [name, own] of Map.groupBy(targets, (one) => one.topic)) {
+    for (const [name, own] of Map.groupBy(targets, (target) => target.topic)) {
       const moves = new Map(own.map(({ partition, to }) => [partition, { partition, replicas: to }]))
       const ongoing = options.cancel === true ? await cancellations(client, name, options) : null
       plan.set(name, ongoing?.filter(({ partition }) => moves.has(partition)) ?? [...moves.values()])
@@ -64,7 +64,7 @@ async function currentReplicas(
   required: readonly number[],
 ): Promise<readonly (readonly number[])[]> {
   const { partitions } = await admin.describeTopic(topic)
-  const missing = required.find((one) => partitions[one] === undefined)
+  const missing = required.find((index) => partitions[index] === undefined)
   if (missing !== undefined)
     throw new KafkaError(
       ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
@@ -110,7 +110,7 @@ async function move(
         own.map(({ partition }) => partition),
       ).catch(ignoreDenial),
     )
-  const moves = [...plan].flatMap(([topic, own]) => own.map((one) => ({ topic, ...one })))
+  const moves = [...plan].flatMap(([topic, own]) => own.map((partitionMove) => ({ topic, ...partitionMove })))
   const targets = moves.flatMap(({ replicas: to, ...one }) => (to === null ? [] : [{ ...one, to }]))
   await requireBrokers(
     client,
@@ -129,12 +129,12 @@ async function move(
   const failed = new Set(missed.map(({ topic, partition }) => `${topic}-${partition}`))
   if (moves.length === 0 && options.json !== true)
     printError(`No reassignments of ${accepted.join(', ')} are in progress.\n`)
-  for (const one of moves) {
-    const name = `${one.topic}-${one.partition}`
-    const from = before.get(one.topic)?.[one.partition]?.join(', ')
+  for (const partitionMove of moves) {
+    const name = `${partitionMove.topic}-${partitionMove.partition}`
+    const from = before.get(partitionMove.topic)?.[partitionMove.partition]?.join(', ')
     const origin = from === undefined ? '' : `. It was on ${from}`
-    const to = one.replicas === null ? 'back' : `to ${one.replicas.join(', ')}${origin}`
-    if (options.json === true) printJson({ ...one, arrived: options.wait === true && !failed.has(name) })
+    const to = partitionMove.replicas === null ? 'back' : `to ${partitionMove.replicas.join(', ')}${origin}`
+    if (options.json === true) printJson({ ...partitionMove, arrived: options.wait === true && !failed.has(name) })
     else if (!failed.has(name)) print(`${options.wait === true ? 'Moved' : 'Moving'} ${name} ${to}.\n`)
   }
   if (missed.length > 0)
@@ -167,7 +167,7 @@ async function plannerFor(client: Client, ids: readonly number[]): Promise<Repli
   for (const id of ids) if (!open.includes(id)) note(`Broker ${id} is left out, because it is cordoned.`)
   return new ReplicaPlanner(
     brokers,
-    open.map((id) => brokers.find((one) => one.id === id) ?? { id, rack: null }),
+    open.map((id) => brokers.find((broker) => broker.id === id) ?? { id, rack: null }),
   )
 }
 
@@ -192,7 +192,9 @@ async function requestedMoves(
   const ids = parseIds(brokers)
   const current = await currentReplicas(client, topic, only)
   await requireBrokers(client, ids, current.flat())
-  const inProgress = new Map((await client.admin.reassignments(topic)).map((one) => [one.partition, one]))
+  const inProgress = new Map(
+    (await client.admin.reassignments(topic)).map((reassignment) => [reassignment.partition, reassignment]),
+  )
   const chosen = current
     .map((replicas, partition) => ({ partition, replicas }))
     .filter(({ partition }) => only.length === 0 || only.includes(partition))
@@ -239,7 +241,7 @@ function unsigned(text: string): number {
 function printReassignments(inProgress: readonly Reassignment[], options: ReassignOptions): void {
   const only = options.partition?.map(unsigned)
   const shown = inProgress.filter(({ partition }) => only === undefined || only.includes(partition))
-  if (options.json === true) for (const one of shown) printJson(one)
+  if (options.json === true) for (const reassignment of shown) printJson(reassignment)
   else if (shown.length === 0) printError('No reassignments are in progress.\n')
   else
     printTable(

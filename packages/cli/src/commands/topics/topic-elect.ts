@@ -35,9 +35,9 @@ export async function electLeaders(topic: string | undefined, options: ElectOpti
     if (!showsEffects(options)) losses.forEach(note)
     if (!(await confirm(options, { question: 'Elect replicas that are not in sync?', effects: () => losses }))) return
     const elected = await admin.electLeaders(unclean ? 'unclean' : 'preferred', partitions)
-    if (options.json === true) for (const one of elected) printJson(one)
+    if (options.json === true) for (const result of elected) printJson(result)
     else if (elected.length === 0) printError('No partition needed an election.\n')
-    else for (const one of elected) print(`Elected a leader of ${one.topic}-${one.partition}.\n`)
+    else for (const result of elected) print(`Elected a leader of ${result.topic}-${result.partition}.\n`)
   })
 }
 

@@ -16,12 +16,12 @@ export async function unavailablePartitions(name: string | undefined, options: C
           offlineReplicas,
         })),
     )
-    if (options.json === true) for (const one of found) printJson(one)
+    if (options.json === true) for (const entry of found) printJson(entry)
     else if (found.length === 0) printError('Every partition has a leader.\n')
     else
       printTable(
         ['TOPIC', 'PARTITION', 'REPLICAS', 'OFFLINE'],
-        found.map((one) => [one.topic, one.partition, one.replicas.join(','), one.offlineReplicas.join(',')]),
+        found.map((entry) => [entry.topic, entry.partition, entry.replicas.join(','), entry.offlineReplicas.join(',')]),
       )
   })
 }

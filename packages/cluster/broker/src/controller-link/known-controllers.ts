@@ -72,9 +72,9 @@ export class KnownControllers {
     const { named, learned, configured } = this
     const known = learned.length > 0 ? [...named, ...learned, ...configured] : [...configured, ...named]
     const byAddress = new Map<string, KnownController>()
-    for (const one of known) {
-      const key = formatAddress(one.address)
-      if ((byAddress.get(key)?.id ?? -1) === -1) byAddress.set(key, one)
+    for (const controller of known) {
+      const key = formatAddress(controller.address)
+      if ((byAddress.get(key)?.id ?? -1) === -1) byAddress.set(key, controller)
     }
     return [...byAddress.values()]
   }
@@ -91,7 +91,7 @@ export class KnownControllers {
    * one may be stale.
    */
   find(id: number): KnownController | undefined {
-    return [...this.named, ...this.all].find((one) => one.id === id)
+    return [...this.named, ...this.all].find((controller) => controller.id === id)
   }
 
   /** Returns the next controller to try, in round-robin order. */
@@ -112,7 +112,9 @@ export class KnownControllers {
     if (controllers.length === 0) return
     this.learned = controllers.map(toKnownController)
     this.named = []
-    this.configured = this.config.controllers.filter(({ id }) => id === -1 || controllers.some((one) => one.id === id))
+    this.configured = this.config.controllers.filter(
+      ({ id }) => id === -1 || controllers.some((controller) => controller.id === id),
+    )
     if (this.writing) return
     // Save an empty file if the list matches the configuration. Otherwise a disk backup restored elsewhere would
     // connect to the original cluster.

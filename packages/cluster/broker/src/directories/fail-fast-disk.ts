@@ -8,7 +8,7 @@ import type { LogDirectory } from './log-directory.ts'
 export function failFastDisk(disk: Disk, directories: readonly LogDirectory[]): Disk {
   const longestFirst = directories.toSorted((a, b) => b.path.length - a.path.length)
   const findDirectory = (path: string): LogDirectory | undefined =>
-    longestFirst.find((one) => `${path}/`.startsWith(`${one.path}/`))
+    longestFirst.find((candidate) => `${path}/`.startsWith(`${candidate.path}/`))
   const call = <T>(path: string, done: Done<T>, run: (on: Disk, ended: Done<T>) => void): void => {
     const directory = findDirectory(path)
     if (directory === undefined) run(disk, done)

@@ -44,10 +44,10 @@ export class UnclaimedLogs {
     const taken: FoundLog[] = []
     for (const [key, found] of this.logs) {
       if (!found.some(isWanted)) continue
-      const kept = found.filter((one) => !isWanted(one))
+      const kept = found.filter((entry) => !isWanted(entry))
       if (kept.length === 0) this.logs.delete(key)
       else this.logs.set(key, kept)
-      for (const one of found) if (!kept.includes(one)) taken.push(one)
+      for (const entry of found) if (!kept.includes(entry)) taken.push(entry)
     }
     return taken
   }

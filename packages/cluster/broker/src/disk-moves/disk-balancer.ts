@@ -67,7 +67,10 @@ export class DiskBalancer {
     const properties = brokerProperties(image, config.nodeId, config.properties)
     const minGapBytes = parseInteger(brokerConfigValue(properties, 'auto.balance.disk.min.gap.bytes'))
     const disks = directories.usable
-      .filter((one) => !one.stalled && one.logs.totalBytes > 0 && !isLogDirCordoned(image, config.nodeId, one))
+      .filter(
+        (directory) =>
+          !directory.stalled && directory.logs.totalBytes > 0 && !isLogDirCordoned(image, config.nodeId, directory),
+      )
       .map((directory) => ({ directory, ...this.measure(directory, excludedTopics) }))
     const limits = { maxMoves: Math.min(maxMoves, MAX_PLANNED_MOVES), minGapBytes }
     return planDiskMoves<Candidate, { directory: LogDirectory }>(disks, limits).map(({ replica: { slot }, to }) => {

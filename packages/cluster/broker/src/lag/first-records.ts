@@ -130,7 +130,7 @@ export class FirstRecords {
 
   private advance(search: Search, { parts, aborted }: ReplicaSlice): void {
     const hasAborted = (producer: number, offset: number): boolean =>
-      aborted?.some((one) => one.producerId === producer && one.firstOffset <= offset && offset <= one.lastOffset) ??
+      aborted?.some((txn) => txn.producerId === producer && txn.firstOffset <= offset && offset <= txn.lastOffset) ??
       search.replica.producers.isAborted(producer, offset)
     for (const part of parts)
       for (let at = 0, size = wholeBatchBytes(part, 0); size > 0; size = wholeBatchBytes(part, (at += size))) {

@@ -106,14 +106,14 @@ export class NodeStream implements ByteStream {
     const written: (() => void)[] = []
     let available = maxBytes
     let sent = 0
-    for (const one of this.unsent) {
-      const part = one.bytes.subarray(0, available)
+    for (const pending of this.unsent) {
+      const part = pending.bytes.subarray(0, available)
       parts.push(part)
       available -= part.length
-      one.bytes = one.bytes.subarray(part.length)
-      if (one.bytes.length > 0) break
+      pending.bytes = pending.bytes.subarray(part.length)
+      if (pending.bytes.length > 0) break
       sent++
-      if (one.written !== undefined) written.push(one.written)
+      if (pending.written !== undefined) written.push(pending.written)
     }
     this.unsent.splice(0, sent)
     return [concatBytes(parts), written]

@@ -30,7 +30,7 @@ export class LogStartWaiters {
   completeUpTo(lowWatermark: number): void {
     if (this.empty) return
     const ready = Array.from(this.waiters).filter(({ offset }) => offset <= lowWatermark)
-    for (const one of ready) this.waiters.delete(one)
+    for (const waiter of ready) this.waiters.delete(waiter)
     for (const { done } of ready) done(ErrorCode.NONE, lowWatermark)
   }
 

@@ -73,7 +73,10 @@ export class OutgoingFrame {
     if (progress.length > 0) this.progress.clear()
     this.bytes = 0
     if (this.inheriting.length === 0) return frames
-    return [...this.inheriting.splice(0).map((one) => encodeLeaderFrame({ ...NOTHING, accepted: [one] })), ...frames]
+    return [
+      ...this.inheriting.splice(0).map((entry) => encodeLeaderFrame({ ...NOTHING, accepted: [entry] })),
+      ...frames,
+    ]
   }
 }
 

@@ -218,9 +218,9 @@ export class SendQueue {
     this.deps.timers.after(Math.min(waitUs, MAX_THROTTLE_US), () => {
       const { throttled } = this
       this.throttled = []
-      for (const one of throttled) {
-        one.queued = false
-        this.add(one)
+      for (const waiting of throttled) {
+        waiting.queued = false
+        this.add(waiting)
       }
     })
     return true

@@ -50,7 +50,7 @@ function submit(coordinator: TransactionCoordinator, transaction: Transaction, d
 
 function toResult({ transactionalId, topics }: Transaction, { error, missing }: VerifyPartitionsResponse): Result {
   const isMissing = (topic: string, partition: number): boolean =>
-    missing.some((one) => one.topic === topic && one.partitions.includes(partition))
+    missing.some((entry) => entry.topic === topic && entry.partitions.includes(partition))
   return {
     transactionalId,
     topicResults: topics.map(({ name, partitions }) => ({

@@ -54,7 +54,9 @@ class Site {
 
   points(): Promise<RestorePoint[]> {
     const { bucket } = this
-    return this.settle(listPoints(bucket).then((listed) => Promise.all(listed.map((one) => openPoint(bucket, one)))))
+    return this.settle(
+      listPoints(bucket).then((listed) => Promise.all(listed.map((entry) => openPoint(bucket, entry)))),
+    )
   }
 
   /** Returns the first character of each record value in the newest restore point. */

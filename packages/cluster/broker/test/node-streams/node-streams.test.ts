@@ -65,7 +65,9 @@ async function pair({ hello = HELLO, accepts = true, isOld = false } = {}) {
   }
   let listener: Listener | null = null
   if (accepts)
-    await new Promise<void>((resolve) => nodes[1].listen(ADDRESS, accept, (_, one) => resolve(void (listener = one))))
+    await new Promise<void>((resolve) =>
+      nodes[1].listen(ADDRESS, accept, (_, bound) => resolve(void (listener = bound))),
+    )
   const take = (bytes: Uint8Array, _: unknown, stream: Parameters<NodeStreams['accept']>[1]) =>
     isOld
       ? { refused: 'cannot decode the hello: unknown value of Purpose' }

@@ -168,7 +168,7 @@ describe('what a follower gets', () => {
     for (const partition of partitions) partition.append(3, 1000)
     partitions[1]?.evict()
     pace.waitUs = 5_000
-    for (const one of sessions) queue.add(one)
+    for (const sender of sessions) queue.add(sender)
     expect(drain().sent.size).toBe(0)
     expect(timers.length).toBe(1)
     const quick = new Partition()
@@ -203,7 +203,7 @@ describe('what a follower gets', () => {
     expect(drain().frames).toEqual([])
     append()
     expect(drain().frames).toEqual([])
-    for (const one of sessions) queue.acked(one, 1)
+    for (const sender of sessions) queue.acked(sender, 1)
     const next = drain()
     expect(next.frames.length).toBe(1)
     expect(next.sent).toEqual(new Map([1, 2].map((number) => [number, [1, 2]])))
@@ -307,11 +307,11 @@ describe('what a follower gets', () => {
       return partition
     })
     const sessions = partitions.map((partition, at) => session(partition, at))
-    for (const one of sessions) queue.add(one)
+    for (const sender of sessions) queue.add(sender)
     let mostHeld = 0
     for (let step = 0; step < 500; step++) {
       for (const { late } of partitions) if (random.below(2) === 0) late.pop()?.()
-      for (const one of sessions) if (random.below(20) === 0) queue.acked(one, one.next)
+      for (const sender of sessions) if (random.below(20) === 0) queue.acked(sender, sender.next)
       queue.fill(new OutgoingFrame())
       mostHeld = Math.max(
         mostHeld,

@@ -95,7 +95,7 @@ test('a dead letter is a copy of the record with the headers of Kafka, in the pa
   await produce(3, ['a', 'b', 'c'], { codec: 'gzip' })
   expect(await write(3, { firstOffset: 1, lastOffset: 1 })).toBe(NONE)
   const failure = ['topic=jobs', 'partition=3', 'offset=1', 'group=g', 'delivery.count=2']
-  const headers = [...failure, 'message=Offset rejected by client.'].map((one) => `__dlq.errors.${one}`)
+  const headers = [...failure, 'message=Offset rejected by client.'].map((header) => `__dlq.errors.${header}`)
   expect(await lettersIn(cluster, 1)).toEqual([{ key: 'k', value: 'b', headers: ['trace=7', ...headers] }])
 })
 

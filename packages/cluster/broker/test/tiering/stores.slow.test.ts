@@ -74,7 +74,9 @@ describe('requests to the bucket', () => {
       })
       const brokers = cluster.running.map((id) => tiering(cluster, id))
       const count = () =>
-        brokers.flatMap((one) => Object.values(one.status().requests)).reduce((sum, { requests }) => sum + requests, 0)
+        brokers
+          .flatMap((broker) => Object.values(broker.status().requests))
+          .reduce((sum, { requests }) => sum + requests, 0)
       const before = count()
       for (let step = 0; step < 600; step++) {
         if (load === 'busy') for (const { ownership } of brokers) ownership.bucketChanged()
@@ -82,7 +84,7 @@ describe('requests to the bucket', () => {
         expect(brokers.map(({ ownership }) => ownership.state)).toEqual(['owned', 'owned', 'owned'])
       }
       expect(count() - before).toBeLessThan(1500)
-      expect(brokers.map((one) => one.status().requests.remove.requests)).toEqual([0, 0, 0])
+      expect(brokers.map((broker) => broker.status().requests.remove.requests)).toEqual([0, 0, 0])
     },
   )
 

@@ -18,11 +18,11 @@ type FilterResult = DeleteAclsResponse['filterResults'][number]
 export const createAcls: AdminHandler<CreateAclsRequest, CreateAclsResponse> = (deps, { creations }, reply) => {
   const problem = upgradeProblem(deps, 'security')
   if (problem !== null) return reply({ throttleTimeMs: 0, results: creations.map(() => toResult(problem)) }, -1)
-  const parsed = creations.map((one) => tryParse(() => decodeAcl(one)))
+  const parsed = creations.map((creation) => tryParse(() => decodeAcl(creation)))
   deps.proposals.submit({ kind: 'createAcls', acls: parsed.filter(isParsed) }, (outcomes, index) => {
     if (outcomes === null) return reply(null, index)
     let at = 0
-    const results = parsed.map((one) => toResult(isParsed(one) ? (outcomes[at++] as Outcome) : one))
+    const results = parsed.map((acl) => toResult(isParsed(acl) ? (outcomes[at++] as Outcome) : acl))
     reply({ throttleTimeMs: 0, results }, index)
   })
 }
@@ -33,12 +33,12 @@ function toResult({ error, message }: Outcome): CreateAclsResponse['results'][nu
 
 /** Deletes the ACLs that match a filter. */
 export const deleteAcls: AdminHandler<DeleteAclsRequest, DeleteAclsResponse> = (deps, { filters }, reply) => {
-  const parsed = filters.map((one) => tryParse(() => decodeAclFilter(one)))
+  const parsed = filters.map((filter) => tryParse(() => decodeAclFilter(filter)))
   deps.proposals.submit({ kind: 'deleteAcls', filters: parsed.filter(isParsed) }, (removed, index) => {
     if (removed === null) return reply(null, index)
     let at = 0
-    const filterResults = parsed.map((one): FilterResult => {
-      if (!isParsed(one)) return { errorCode: one.error, errorMessage: one.message, matchingAcls: [] }
+    const filterResults = parsed.map((filter): FilterResult => {
+      if (!isParsed(filter)) return { errorCode: filter.error, errorMessage: filter.message, matchingAcls: [] }
       return { errorCode: ErrorCode.NONE, errorMessage: null, matchingAcls: (removed[at++] ?? []).map(matchingAcl) }
     })
     reply({ throttleTimeMs: 0, filterResults }, index)

@@ -63,7 +63,7 @@ const HANDLERS: ReadonlyMap<number, AdminHandler<never, unknown>> = new Map<numb
  * The handlers that read the quorum's state directly, bypassing `Proposals.submit`. Leadership must be confirmed before
  * they run.
  */
-const ASK_QUORUM: ReadonlySet<unknown> = new Set([describeQuorum, addRaftVoter, removeRaftVoter])
+const QUORUM_HANDLERS: ReadonlySet<unknown> = new Set([describeQuorum, addRaftVoter, removeRaftVoter])
 
 /** The estimated memory overhead of a queued request, in addition to its body. */
 const WAITING_OVERHEAD_BYTES = 512
@@ -121,7 +121,7 @@ export class Admin {
       }
     }
     const dropped = (): void => reply(null, NOT_APPLIED)
-    if (ASK_QUORUM.has(handler)) return proposals.confirm((leads) => (leads ? run() : dropped()))
+    if (QUORUM_HANDLERS.has(handler)) return proposals.confirm((leads) => (leads ? run() : dropped()))
     if (proposals.waitingBytes < LIMITS.waitingDecisionBytes)
       return proposals.enqueue(run, { kind: 'client', bytes: body.length + WAITING_OVERHEAD_BYTES, dropped })
     this.deps.log.warn(

@@ -21,10 +21,10 @@ export const alterUserScramCredentials: AdminHandler<
   const problem = upsertions.length > 0 ? upgradeProblem(deps, 'security') : null
   const changes: ScramChange[] = [
     ...deletions.map(({ name, mechanism }) => ({ user: name, mechanism: mechanismName(mechanism), credential: null })),
-    ...upsertions.map((one) => ({
-      user: one.name,
-      mechanism: mechanismName(one.mechanism),
-      credential: deriveCredential(one),
+    ...upsertions.map((upsertion) => ({
+      user: upsertion.name,
+      mechanism: mechanismName(upsertion.mechanism),
+      credential: deriveCredential(upsertion),
     })),
   ]
   if (problem !== null) {

@@ -25,7 +25,7 @@ export class Confirmations {
   progressed(): void {
     if (this.#waiting.length === 0) return
     const { role, term, confirmedRound } = this.#machine.status()
-    const valid = this.#waiting.filter((one) => role === 'leader' && one.term === term)
+    const valid = this.#waiting.filter((waiter) => role === 'leader' && waiter.term === term)
     this.#waiting = valid.filter(({ round }) => round > confirmedRound)
     for (const { round, done } of valid) if (round <= confirmedRound) done()
   }

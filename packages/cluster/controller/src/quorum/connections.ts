@@ -145,7 +145,7 @@ export class Connections {
       directoryId,
       processId: hello?.processId ?? null,
       address: announced ?? this.#book.addresses(id)[0] ?? null,
-      aliases: announced === null ? [] : this.#book.addresses(id).filter((one) => !sameAddress(one, announced)),
+      aliases: announced === null ? [] : this.#book.addresses(id).filter((alias) => !sameAddress(alias, announced)),
       isConnected: hello !== null,
     }
   }

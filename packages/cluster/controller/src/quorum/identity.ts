@@ -104,8 +104,8 @@ function parseFormation(value: unknown): Formation | undefined {
 /** Parses the former identities. A damaged list is treated as empty, which only leaves their directories on disk. */
 function parseFormer({ former, formerChecksum }: Readonly<Record<string, unknown>>): Pick<Identity, 'former'> {
   if (!Array.isArray(former) || formerChecksum !== crc32(JSON.stringify(former))) return {}
-  const isFormer = (one: unknown): one is FormerIdentity =>
-    isObject(one) && isId(one['directoryId']) && isStore(one['store'])
+  const isFormer = (value: unknown): value is FormerIdentity =>
+    isObject(value) && isId(value['directoryId']) && isStore(value['store'])
   return former.every(isFormer) ? { former } : {}
 }
 

@@ -90,7 +90,8 @@ export class PeerLink {
   /** Sets the addresses at which to dial the peer. With an empty list, waits for the peer to dial. */
   connectTo(addresses: readonly Address[], eager: boolean): void {
     const isSame =
-      addresses.length === this.#addresses.length && addresses.every((one, at) => sameAddress(one, this.#addresses[at]))
+      addresses.length === this.#addresses.length &&
+      addresses.every((address, at) => sameAddress(address, this.#addresses[at]))
     if (isSame && this.#eager === eager) return
     this.#addresses = addresses
     this.#eager = eager

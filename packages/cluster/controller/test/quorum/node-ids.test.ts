@@ -151,7 +151,9 @@ it('controllers that all have moved to other addresses find each other by their 
   await group.until(
     () =>
       group.ids.every((id) =>
-        group.member(3).quorum.controllers.some((one) => one.id === id && one.address.port === 9100 + id),
+        group
+          .member(3)
+          .quorum.controllers.some((controller) => controller.id === id && controller.address.port === 9100 + id),
       ),
     'the addresses',
   )

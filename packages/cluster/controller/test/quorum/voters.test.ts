@@ -17,7 +17,7 @@ function voterIds(member: TestMember): readonly number[] {
 /** Whether the log of every running node has this port for a voter. */
 function isRecorded(id: number, port: number): boolean {
   return [...group.members.values()].every(({ quorum }) =>
-    quorum.controllers.some((one) => one.id === id && one.address.port === port),
+    quorum.controllers.some((controller) => controller.id === id && controller.address.port === port),
   )
 }
 
@@ -36,7 +36,7 @@ describe('a controller that is not configured as a voter', () => {
     expect(await add(4)).toBe('done')
     expect(voterIds(await group.leads())).toEqual([1, 2, 3, 4])
     // Kill one original voter, so that a majority (three of four) needs the new voter.
-    for (const id of [1, 2, 3].filter((one) => one !== group.leader?.id).slice(0, 1)) group.kill(id)
+    for (const id of [1, 2, 3].filter((voterId) => voterId !== group.leader?.id).slice(0, 1)) group.kill(id)
     await group.commit('after')
     expect(group.member(4).applied).toEqual(['before', 'after'])
   })
@@ -217,8 +217,8 @@ describe.each(['a new quorum', 'a changed quorum'])('a voter of %s that is repla
 
   it.each([1, 3])('completes a majority after all nodes have restarted, as node %i', async (id) => {
     await replace(id)
-    for (const one of group.ids) group.kill(one)
-    group.start(...group.ids.filter((one) => one !== 2))
+    for (const nodeId of group.ids) group.kill(nodeId)
+    group.start(...group.ids.filter((nodeId) => nodeId !== 2))
     await group.commit('after')
     expect(group.member(id).applied).toEqual(['before', 'replaced', 'after'])
   })

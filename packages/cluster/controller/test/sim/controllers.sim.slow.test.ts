@@ -137,7 +137,7 @@ class Simulation {
     const led = [...node.image.partitionsOf(id)].filter(({ leader }) => leader === id)
     const partition = led[this.random.below(Math.max(1, led.length))]
     if (partition === undefined) return
-    const members = partition.replicas.filter((one) => one === id || this.random.below(2) === 0)
+    const members = partition.replicas.filter((replica) => replica === id || this.random.below(2) === 0)
     const { topicId, leaderEpoch, partitionEpoch } = partition
     const isr = members.map((brokerId) => ({ brokerId, brokerEpoch: node.image.brokers.get(brokerId)?.epoch ?? -1 }))
     const items = [

@@ -10,7 +10,7 @@ import { type Assignment, AssignmentBuilder, type Assignor, type AssignorMember,
 export const shareAssignor: Assignor = (members, counts) => {
   const assignees = sortMembers(members).map((member) => ({ member, next: new AssignmentBuilder(), load: 0 }))
   const subscribers = new Map<Uuid, Assignee[]>([...counts.keys()].sort().map((topic) => [topic, []]))
-  for (const one of assignees) for (const topic of one.member.topics) subscribers.get(topic)?.push(one)
+  for (const assignee of assignees) for (const topic of assignee.member.topics) subscribers.get(topic)?.push(assignee)
   for (const [topic, ofTopic] of subscribers) {
     const count = counts.get(topic) ?? 0
     if (ofTopic.length > count) sharePartitions(topic, count, ofTopic)
@@ -37,7 +37,7 @@ function assign(assignee: Assignee, topic: Uuid, partition: number): void {
 
 function sharePartitions(topic: Uuid, count: number, subscribers: readonly Assignee[]): void {
   if (count === 0) return
-  const previous = subscribers.map((one) => previousPartitions(one, topic, count))
+  const previous = subscribers.map((subscriber) => previousPartitions(subscriber, topic, count))
   const partitions = spread(
     previous,
     Array.from({ length: count }, () => 0),

@@ -20,7 +20,7 @@ export function syncGroup(group: ClassicGroup, request: SyncGroup, call: CallCon
     group.respondToSync(member, out, ErrorCode.NONE)
     group.restartSession(member, nowMs)
   } else if (group.members.leader === member.memberId)
-    group.completeSync(new Map(request.assignments.map((one) => [one.memberId, one.assignment.slice()])), call)
+    group.completeSync(new Map(request.assignments.map((entry) => [entry.memberId, entry.assignment.slice()])), call)
 }
 
 function validateSync(group: ClassicGroup, request: SyncGroup): ErrorCode {
@@ -64,7 +64,7 @@ export function leaveGroup(group: ClassicGroup, request: LeaveGroup, call: CallC
   const hasLeft = group.members.size < size
   // Each record lists all members, so writing one per departure would be costly when a group shuts down. Write only for
   // the first departure, and for static members, whose sessions can be very long.
-  const mustWrite = hasLeft && (group.state === 'Stable' || members.some((one) => one.groupInstanceId !== null))
+  const mustWrite = hasLeft && (group.state === 'Stable' || members.some((member) => member.groupInstanceId !== null))
   if (group.state === 'PreparingRebalance') group.maybeCompleteJoin(call)
   else if (hasLeft) group.prepareRebalance(call)
   if (mustWrite) group.writeUnfinished(call.out)

@@ -66,7 +66,7 @@ export function mayExceedRecord({ protocol, members }: DurableGroup): boolean {
 export function restore(members: ClassicMembers, { members: stored, leader, protocol }: StoredGroup): void {
   const storedIds = new Set(stored.map(({ memberId }) => memberId))
   for (const member of members) if (!storedIds.has(member.memberId)) members.remove(member)
-  for (const one of stored) restoreMember(members, one, protocol ?? '')
+  for (const storedMember of stored) restoreMember(members, storedMember, protocol ?? '')
   if (leader !== null && members.get(leader) !== null) members.leader = leader
 }
 

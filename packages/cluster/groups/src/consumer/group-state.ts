@@ -69,7 +69,8 @@ export class ConsumerGroupState {
   supportsOneOf(protocols: readonly string[], changing: Member | null): boolean {
     const own = changing?.metadata.classic ?? null
     const others = this.classics - (own === null ? 0 : 1)
-    const supports = (name: string): number => (own?.protocols.some((one) => one.name === name) === true ? 1 : 0)
+    const supports = (name: string): number =>
+      own?.protocols.some((protocol) => protocol.name === name) === true ? 1 : 0
     return protocols.some((name) => this.classicProtocols.of(name) - supports(name) === others)
   }
 

@@ -116,10 +116,10 @@ function compare(assigned: OwnedPartitions, goal: ReconcileTarget): Comparison {
   return { kept, given, revoked: subtract(assigned, kept), missing }
 }
 
-function put(into: Map<Uuid, Map<number, number>>, topic: Uuid, one: { partition: number; epoch: number }): void {
+function put(into: Map<Uuid, Map<number, number>>, topic: Uuid, entry: { partition: number; epoch: number }): void {
   const partitions = into.get(topic)
-  if (partitions === undefined) into.set(topic, new Map([[one.partition, one.epoch]]))
-  else partitions.set(one.partition, one.epoch)
+  if (partitions === undefined) into.set(topic, new Map([[entry.partition, entry.epoch]]))
+  else partitions.set(entry.partition, entry.epoch)
 }
 
 function subtract(owned: OwnedPartitions, less: OwnedPartitions): OwnedPartitions {

@@ -91,8 +91,8 @@ export class LagWindow {
   }
 }
 
-function push<T>(window: T[], one: T): void {
-  window.push(one)
+function push<T>(window: T[], item: T): void {
+  window.push(item)
   if (window.length > WINDOW) window.shift()
 }
 

@@ -97,7 +97,10 @@ export function upgrade(from: ClassicGroup, to: ConsumerGroup, nowMs: number, ou
   out.record({ name: 'targetMetadata', key: { groupId }, value: { epoch: generation, assignedMs: 0 } })
   for (const { key, target } of members) {
     const assigned = new Map(
-      [...target].map(([topic, partitions]) => [topic, new Map(partitions.map((one) => [one, generation]))]),
+      [...target].map(([topic, partitions]) => [
+        topic,
+        new Map(partitions.map((partition) => [partition, generation])),
+      ]),
     )
     const epochs = { memberEpoch: generation, previousEpoch: generation, state: MemberState.stable }
     out.record(currentRecord(key, { ...epochs, assigned, revoking: NOTHING }))

@@ -29,13 +29,13 @@ export function removeMissing(
         // Write no tombstone if it would also cancel a pending transactional offset for a newer topic with this name.
         if (
           missing.has(commit) &&
-          registry.pending.at(groupId, topic, commit.partition).every((one) => missing.has(one))
+          registry.pending.at(groupId, topic, commit.partition).every((offset) => missing.has(offset))
         )
           remove(groupId, commit)
     }
   for (const groupId of registry.pending.groupIds())
     for (const partitions of registry.pending.of(groupId))
-      if (partitions.every((one) => missing.has(one))) remove(groupId, partitions[0] as OffsetPartition)
+      if (partitions.every((offset) => missing.has(offset))) remove(groupId, partitions[0] as OffsetPartition)
   return changed
 }
 
@@ -43,7 +43,7 @@ class Missing {
   readonly names = new Map<string, MissingPartitions[]>()
 
   constructor(gone: readonly MissingPartitions[]) {
-    for (const one of gone) this.names.set(one.topic, [...(this.names.get(one.topic) ?? []), one])
+    for (const entry of gone) this.names.set(entry.topic, [...(this.names.get(entry.topic) ?? []), entry])
   }
 
   has({ topic, topicId, partition }: OffsetPartition): boolean {

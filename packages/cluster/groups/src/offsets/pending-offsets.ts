@@ -51,7 +51,7 @@ export class PendingOffsets {
     const { groupId, topic, partition } = record.key
     const partitions = getOrInsert(this.groups, groupId, () => new Map<string, PendingOffset[]>())
     const key = partitionKey({ topic, partition })
-    const others = (partitions.get(key) ?? []).filter((one) => one.producerId !== producerId)
+    const others = (partitions.get(key) ?? []).filter((pending) => pending.producerId !== producerId)
     const topicId = record.value?.topicId ?? ZERO_UUID
     partitions.set(key, [...others, { topic, topicId, partition, record, producerId, order: this.order++ }])
     getOrInsert(this.byProducer, producerId, () => new Set()).add(groupId)
@@ -70,10 +70,10 @@ export class PendingOffsets {
     const committed: OffsetRecord[] = []
     for (const groupId of this.byProducer.get(producerId) ?? [])
       for (const [key, offsets] of this.groups.get(groupId) ?? []) {
-        const own = offsets.find((one) => one.producerId === producerId)
+        const own = offsets.find((pending) => pending.producerId === producerId)
         if (own === undefined) continue
         if (commit) committed.push(own.record)
-        this.keep(groupId, key, (one) => (commit ? one.order > own.order : one !== own))
+        this.keep(groupId, key, (pending) => (commit ? pending.order > own.order : pending !== own))
       }
     this.byProducer.delete(producerId)
     return committed

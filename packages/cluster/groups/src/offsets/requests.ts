@@ -31,8 +31,8 @@ export function commitOffsets(
   const { maxMetadataBytes } = registry.context.config
   const { dateMs: commitMs } = out
   const expireMs = expiresAt(request.retentionMs, commitMs)
-  const commit = (topic: CommitTopic, one: CommitPartition): ErrorCode => {
-    const { partition, offset, leaderEpoch, metadata } = one
+  const commit = (topic: CommitTopic, entry: CommitPartition): ErrorCode => {
+    const { partition, offset, leaderEpoch, metadata } = entry
     // Mirrored commits bypass the membership check, because a group can consume some topics on this cluster while its
     // offsets for other topics are still mirrored.
     const isMirrored = isMirroredEpoch(leaderEpoch) && idError === ErrorCode.NONE
@@ -42,7 +42,7 @@ export function commitOffsets(
       if (!mayReplace(registry, { groupId, topic: topic.name, partition, leaderEpoch })) return ErrorCode.NONE
       if (isConsumed(group, topic.name)) return ErrorCode.GROUP_SUBSCRIBED_TO_TOPIC
     } else if (group?.type === 'consumer') {
-      const problem = validatePartition(group, request, topic, one)
+      const problem = validatePartition(group, request, topic, entry)
       if (problem !== ErrorCode.NONE) return problem
     }
     const value = { offset, leaderEpoch, metadata, commitMs, expireMs, ownExpireMs: -1, topicId: topic.id }
@@ -51,7 +51,7 @@ export function commitOffsets(
   }
   const topics = request.topics.map((topic) => ({
     name: topic.name,
-    partitions: topic.partitions.map((one) => ({ partition: one.partition, error: commit(topic, one) })),
+    partitions: topic.partitions.map((entry) => ({ partition: entry.partition, error: commit(topic, entry) })),
   }))
   const response: OffsetCommitResponse = { topics }
   out.respond(groupId, request.reply, response)
@@ -69,18 +69,18 @@ export function commitInTransaction(
   const idError = validateGroupId(registry, groupId)
   const error = idError === ErrorCode.NONE ? validateTxnCommit(group, request, nowMs) : idError
   const { maxMetadataBytes } = registry.context.config
-  const commit = (topic: CommitTopic, one: CommitPartition): ErrorCode => {
+  const commit = (topic: CommitTopic, entry: CommitPartition): ErrorCode => {
     if (error !== ErrorCode.NONE) return error
-    if (one.metadata.length > maxMetadataBytes) return ErrorCode.OFFSET_METADATA_TOO_LARGE
+    if (entry.metadata.length > maxMetadataBytes) return ErrorCode.OFFSET_METADATA_TOO_LARGE
     const isMember = group?.type === 'consumer' && hasMember(request)
     const epochAwareRequest = { ...request, knowsMemberEpochs: true }
     const problem = isMember
-      ? validateConsumerCommit(group.replayed, epochAwareRequest, topic.id, one.partition)
+      ? validateConsumerCommit(group.replayed, epochAwareRequest, topic.id, entry.partition)
       : ErrorCode.NONE
     // Producers know nothing of member epochs, and treat any error here except ILLEGAL_GENERATION as fatal.
     if (problem === ErrorCode.STALE_MEMBER_EPOCH) return ErrorCode.ILLEGAL_GENERATION
     if (problem !== ErrorCode.NONE) return problem
-    const { partition, offset, leaderEpoch, metadata } = one
+    const { partition, offset, leaderEpoch, metadata } = entry
     const value = {
       offset,
       leaderEpoch,
@@ -97,7 +97,7 @@ export function commitInTransaction(
   }
   const topics = request.topics.map((topic) => ({
     name: topic.name,
-    partitions: topic.partitions.map((one) => ({ partition: one.partition, error: commit(topic, one) })),
+    partitions: topic.partitions.map((entry) => ({ partition: entry.partition, error: commit(topic, entry) })),
   }))
   out.respond(groupId, request.reply, { topics })
 }

@@ -8,8 +8,8 @@ import type { AnyKind, GroupRecord } from './kinds.ts'
 const LEGACY_OFFSET_COMMIT = 0
 const OFFSET_COMMIT = 1
 
-const BY_NAME: ReadonlyMap<string, AnyKind> = new Map(KINDS.map((one) => [one.name, one]))
-const BY_TYPE: ReadonlyMap<number, AnyKind> = new Map(KINDS.map((one) => [one.key.type, one]))
+const BY_NAME: ReadonlyMap<string, AnyKind> = new Map(KINDS.map((kind) => [kind.name, kind]))
+const BY_TYPE: ReadonlyMap<number, AnyKind> = new Map(KINDS.map((kind) => [kind.key.type, kind]))
 
 /** Encodes a record exactly as Kafka's coordinator does. Throws `EncodeError` if a value does not fit. */
 export function encodeGroupRecord(record: GroupRecord): CoordinatorRecord {

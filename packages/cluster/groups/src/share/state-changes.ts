@@ -126,6 +126,6 @@ function buildChanges(topicId: Uuid, { ready, known, resets, isDeleting }: Topic
   const startOffset = ready === 0 ? -1 : 0
   return [
     ...created.map((partition): ShareStateChange => ({ action: 'create', topicId, partition, startOffset })),
-    ...resets.map((one): ShareStateChange => ({ action: 'reset', topicId, ...one })),
+    ...resets.map((reset): ShareStateChange => ({ action: 'reset', topicId, ...reset })),
   ]
 }

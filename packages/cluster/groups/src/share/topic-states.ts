@@ -66,7 +66,10 @@ export function fromRecordValue(value: ValueOf<'shareTopics'>): TopicStates {
   const topics = new Map<Uuid, TopicState>()
   for (const { topicId, topicName, partitions } of [...value.initialized, ...value.initializing]) {
     const topic = topics.get(topicId) ?? newTopicState(topicName)
-    topics.set(topicId, { ...topic, known: partitions.reduce((known, one) => Math.max(known, one + 1), topic.known) })
+    topics.set(topicId, {
+      ...topic,
+      known: partitions.reduce((known, partition) => Math.max(known, partition + 1), topic.known),
+    })
   }
   for (const { topicId, partitions } of value.initialized) {
     const initialized = new Set(partitions)

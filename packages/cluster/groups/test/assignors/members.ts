@@ -22,7 +22,7 @@ export function texts(assignment: Assignment): string[] {
 
 /** Returns the members with `result` as their previous assignment. */
 export function after(members: readonly AssignorMember[], result: ReadonlyMap<string, Assignment>): AssignorMember[] {
-  return members.map((one) => ({ ...one, previous: result.get(one.memberId) ?? new Map() }))
+  return members.map((entry) => ({ ...entry, previous: result.get(entry.memberId) ?? new Map() }))
 }
 
 /** Checks that each subscribed partition belongs to exactly one subscriber, and that nothing else is assigned. */

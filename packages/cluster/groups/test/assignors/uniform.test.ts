@@ -12,7 +12,7 @@ function loads(result: ReadonlyMap<string, Assignment>): number[] {
 function movedFrom(members: readonly AssignorMember[], result: ReadonlyMap<string, Assignment>): number {
   return members.reduce((sum, { memberId, previous }) => {
     const has = new Set(texts(result.get(memberId) ?? new Map()))
-    return sum + texts(previous).filter((one) => !has.has(one)).length
+    return sum + texts(previous).filter((partition) => !has.has(partition)).length
   }, 0)
 }
 
@@ -25,7 +25,7 @@ function leastSquares(members: readonly AssignorMember[], sizes: PartitionCounts
   const load = members.map(() => 0)
   const search = (at: number): number => {
     const options = choices[at]
-    if (options === undefined) return load.reduce((sum, one) => sum + one * one, 0)
+    if (options === undefined) return load.reduce((sum, size) => sum + size * size, 0)
     return Math.min(
       ...options.map((option) => {
         load[option] = (load[option] as number) + 1
@@ -100,7 +100,7 @@ describe('the uniform assignor with equal subscriptions', () => {
             Array.from({ length: count }, (_, at) => member(`m${at}`, ['t', 'u']))
           const first = ids(memberCount)
           const given = uniform(first, counts(before))
-          const next = ids(laterCount).map((one) => ({ ...one, previous: given.get(one.memberId) ?? new Map() }))
+          const next = ids(laterCount).map((entry) => ({ ...entry, previous: given.get(entry.memberId) ?? new Map() }))
           const result = uniform(next, counts(later))
           expectComplete(next, counts(later), result)
           const has = loads(result)
@@ -124,15 +124,15 @@ function expectLeastMoved(
   sizes: PartitionCounts,
   result: ReadonlyMap<string, Assignment>,
 ): void {
-  const total = [...sizes.values()].reduce((sum, one) => sum + one, 0)
+  const total = [...sizes.values()].reduce((sum, count) => sum + count, 0)
   const share = Math.floor(total / members.length)
   let odd = total % members.length
   let kept = 0
   let best = 0
   for (const { memberId, previous } of members) {
-    const still = texts(previous).filter((one) => exists(one, sizes))
+    const still = texts(previous).filter((partition) => exists(partition, sizes))
     const has = new Set(texts(result.get(memberId) ?? new Map()))
-    kept += still.filter((one) => has.has(one)).length
+    kept += still.filter((partition) => has.has(partition)).length
     best += Math.min(still.length, share)
     if (still.length > share && odd > 0) {
       odd--
@@ -186,13 +186,15 @@ describe('the uniform assignor with different subscriptions', () => {
         fc.record({ t: fc.nat(3), u: fc.nat(2), v: fc.nat(2), w: fc.nat(2) }),
         (before, later, sizes) => {
           const given = uniform(
-            before.map((one, at) => member(`m${at}`, one)),
+            before.map((subscribed, at) => member(`m${at}`, subscribed)),
             counts(sizes),
           )
-          const members = later.map((one, at) => member(`m${at}`, one, { previous: given.get(`m${at}`) ?? new Map() }))
+          const members = later.map((subscribed, at) =>
+            member(`m${at}`, subscribed, { previous: given.get(`m${at}`) ?? new Map() }),
+          )
           const result = uniform(members, counts(sizes))
           expectComplete(members, counts(sizes), result)
-          expect(loads(result).reduce((sum, one) => sum + one * one, 0)).toBe(leastSquares(members, counts(sizes)))
+          expect(loads(result).reduce((sum, load) => sum + load * load, 0)).toBe(leastSquares(members, counts(sizes)))
           expect(uniform([...members].reverse(), counts(sizes))).toEqual(result)
         },
       ),

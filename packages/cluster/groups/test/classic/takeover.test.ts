@@ -54,7 +54,7 @@ test('a group that shuts down does not write a record for each member', () => {
 test('a member may join with an assignor that the others support, but have not chosen', () => {
   const harness = new ShardHarness()
   const [range, sticky] = ['range', 'cooperative-sticky'].map((name) => ({ name, metadata: subscription(['t']) }))
-  const protocols = [range, sticky].filter((one) => one !== undefined)
+  const protocols = [range, sticky].filter((protocol) => protocol !== undefined)
   const [first] = harness.stable(1, { protocols }) as [JoinGroupResponse]
   harness.reload()
   const joining = harness.joinNew({ protocols: protocols.slice(1) })

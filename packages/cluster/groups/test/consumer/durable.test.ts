@@ -8,7 +8,7 @@ function settled(): { readonly group: GroupHarness; readonly a: Consumer; readon
   group.topics.set('t', 4)
   const a = new Consumer(group, 'a', ['t'])
   const b = new Consumer(group, 'b', ['t'])
-  for (let round = 0; round < 3; round++) for (const one of [a, b]) one.beat()
+  for (let round = 0; round < 3; round++) for (const consumer of [a, b]) consumer.beat()
   return { group, a, b }
 }
 
@@ -40,12 +40,12 @@ describe('a consumer group that is loaded from its log', () => {
     const { group, a, b } = settled()
     const c = new Consumer(group, 'c', ['t'])
     c.beat()
-    for (const one of [a, b]) one.shortBeat()
+    for (const consumer of [a, b]) consumer.shortBeat()
     group.nowMs += 30_000
     group.reload()
     for (const afterMs of [20_000, 20_000, 19_999]) {
       group.tick(afterMs)
-      for (const one of [a, b, c]) one.shortBeat()
+      for (const consumer of [a, b, c]) consumer.shortBeat()
     }
     expect(group.group.size).toBe(3)
     expect(group.group.dueMs).toBeLessThanOrEqual(group.nowMs + 1)
@@ -77,7 +77,8 @@ describe('a consumer group that is loaded from its log', () => {
     expect(compacted.length).toBeLessThan(group.log.length)
     group.log.splice(0, group.log.length, ...compacted)
     group.reload()
-    const byId = (one: typeof before) => [...one.members].sort((x, y) => (x.memberId < y.memberId ? -1 : 1))
+    const byId = (description: typeof before) =>
+      [...description.members].sort((x, y) => (x.memberId < y.memberId ? -1 : 1))
     expect(byId(group.group.describe())).toEqual(byId(before))
     expect(a.shortBeat().error).toBe(ErrorCode.NONE)
   })

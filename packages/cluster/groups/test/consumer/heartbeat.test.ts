@@ -135,7 +135,7 @@ describe('a member', () => {
     const group = withTopic()
     const a = new Consumer(group, 'a', ['t'])
     const b = new Consumer(group, 'b', ['t'])
-    for (const one of [a, b]) one.beat()
+    for (const consumer of [a, b]) consumer.beat()
     expect(a.beat().assignment?.[0]?.partitions).toHaveLength(2)
     expect(group.group.describe().members[0]?.assignment[0]?.partitions.toSorted()).toEqual([0, 1, 2, 3])
     expect(group.group.describeMembers()[0]?.assigned[0]?.partitions.toSorted()).toEqual([0, 1, 2, 3])
@@ -145,7 +145,7 @@ describe('a member', () => {
     const group = withTopic()
     const a = new Consumer(group, 'a', ['t'])
     const b = new Consumer(group, 'b', ['t'])
-    for (const one of [a, b]) one.beat()
+    for (const consumer of [a, b]) consumer.beat()
     const received = a.beat().assignment
     expect(group.join('a', ['t'])).toMatchObject({ error: ErrorCode.NONE, memberEpoch: 3, assignment: received })
     expect(b.shortBeat().assignment?.[0]?.partitions).toHaveLength(2)
@@ -176,7 +176,7 @@ describe('a member', () => {
     const group = withTopic()
     const a = new Consumer(group, 'a', ['t'])
     const b = new Consumer(group, 'b', ['t'])
-    for (const one of [a, b, a, b]) one.beat()
+    for (const consumer of [a, b, a, b]) consumer.beat()
     expect(group.say({ memberId: 'a', memberEpoch: -1 })).toMatchObject({ error: 0, memberId: 'a', memberEpoch: -1 })
     expect(b.shortBeat().assignment?.[0]?.partitions).toEqual([0, 1, 2, 3])
     group.say({ memberId: 'b', memberEpoch: -1 })
@@ -187,7 +187,7 @@ describe('a member', () => {
     const group = withTopic()
     const a = new Consumer(group, 'a', ['t'])
     const b = new Consumer(group, 'b', ['t'])
-    for (const one of [a, b, a, b]) one.beat()
+    for (const consumer of [a, b, a, b]) consumer.beat()
     group.tick(SESSION_MS - 1)
     expect(group.group.size).toBe(2)
     b.shortBeat()
@@ -273,7 +273,7 @@ describe('partitions move', () => {
     b.beat()
     expect(b.partitions).toBe(0)
     a.beat()
-    for (let round = 0; round < 3; round++) for (const one of [a, b, c]) one.beat()
+    for (let round = 0; round < 3; round++) for (const consumer of [a, b, c]) consumer.beat()
     expect([a, b, c].map(({ partitions }) => partitions)).toEqual([2, 2, 2])
     expect(group.group.state).toBe('Stable')
   })
@@ -285,9 +285,9 @@ describe('the assignments of a group', () => {
     group.topics.set('t', 4)
     const consumers = ['a', 'b', 'c', 'd'].map((id) => new Consumer(group, id, ['t']))
     expect(consumers[0]?.beat().assignment?.[0]?.partitions).toHaveLength(4)
-    for (const one of consumers.slice(1)) {
+    for (const consumer of consumers.slice(1)) {
       group.nowMs += 100
-      const response = one.beat()
+      const response = consumer.beat()
       expect(response).toMatchObject({ memberEpoch: 2, assignment: [] })
       expect(response.heartbeatIntervalMs).toBeLessThan(HEARTBEAT_MS)
     }
@@ -300,7 +300,7 @@ describe('the assignments of a group', () => {
       'targetMember',
       'targetMetadata',
     ])
-    for (const one of [...consumers, ...consumers, ...consumers]) one.beat()
+    for (const consumer of [...consumers, ...consumers, ...consumers]) consumer.beat()
     expect(group.group.state).toBe('Stable')
     expect(consumers.map(({ partitions }) => partitions)).toEqual([1, 1, 1, 1])
     expect(consumers.map(({ epoch }) => epoch)).toEqual([5, 5, 5, 5])
@@ -311,12 +311,12 @@ describe('the assignments of a group', () => {
     group.topics.set('u', 4)
     const a = new Consumer(group, 'a', ['t', 'u'], { serverAssignor: 'range' })
     const b = new Consumer(group, 'b', ['t', 'u'])
-    for (let round = 0; round < 3; round++) for (const one of [a, b]) one.beat()
+    for (let round = 0; round < 3; round++) for (const consumer of [a, b]) consumer.beat()
     expect(group.assignments()).toEqual({ a: 't:0,1 u:0,1', b: 't:2,3 u:2,3' })
     expect(group.group.describe().assignor).toBe('range')
     const c = new Consumer(group, 'c', ['t', 'u'], { serverAssignor: 'uniform' })
     const d = new Consumer(group, 'd', ['t', 'u'], { serverAssignor: 'uniform' })
-    for (let round = 0; round < 4; round++) for (const one of [a, b, c, d]) one.beat()
+    for (let round = 0; round < 4; round++) for (const consumer of [a, b, c, d]) consumer.beat()
     expect(group.group.describe().assignor).toBe('uniform')
     expect(group.rebalances.flatMap(({ causes }) => causes.map(({ reason }) => reason))).not.toContain(
       'assignor-changed',

@@ -67,7 +67,7 @@ describe('when ten members join ten others with 900 partitions', () => {
     const a = new Consumer(group, 'a', ['t'])
     const b = new Consumer(group, 'b', ['t'])
     expect(a.beat().heartbeatIntervalMs).toBe(HEARTBEAT_MS)
-    for (const one of [b, a, a]) expect(one.beat().heartbeatIntervalMs).toBe(500)
+    for (const consumer of [b, a, a]) expect(consumer.beat().heartbeatIntervalMs).toBe(500)
     expect(b.beat().heartbeatIntervalMs).toBe(HEARTBEAT_MS)
     expect(a.beat().heartbeatIntervalMs).toBe(HEARTBEAT_MS)
   })

@@ -98,12 +98,14 @@ class SlowConsumer {
   }
 
   private report(): { topicId: string; partitions: number[] }[] {
-    return [...this.owned].map((one) => ({ topicId: one.slice(0, 22), partitions: [Number(one.slice(23))] }))
+    return [...this.owned].map((key) => ({ topicId: key.slice(0, 22), partitions: [Number(key.slice(23))] }))
   }
 }
 
 function partitionsOf({ assignment }: ConsumerHeartbeatResponse): Set<string> {
-  return new Set((assignment ?? []).flatMap(({ topicId, partitions }) => partitions.map((one) => `${topicId}-${one}`)))
+  return new Set(
+    (assignment ?? []).flatMap(({ topicId, partitions }) => partitions.map((index) => `${topicId}-${index}`)),
+  )
 }
 
 class World {

@@ -222,7 +222,7 @@ describe('members with one regular expression and different permissions', () => 
   }
 
   function settle(...members: readonly Consumer[]): void {
-    for (let round = 0; round < 4; round++) for (const one of members) one.beat()
+    for (let round = 0; round < 4; round++) for (const consumer of members) consumer.beat()
   }
 
   test.each([

@@ -7,7 +7,7 @@ function twoMembers(): { readonly group: GroupHarness; readonly a: Consumer; rea
   group.topics.set('t', 4)
   const a = new Consumer(group, 'a', ['t'], { instanceId: 'one' })
   const b = new Consumer(group, 'b', ['t'])
-  for (let round = 0; round < 3; round++) for (const one of [a, b]) one.beat()
+  for (let round = 0; round < 3; round++) for (const consumer of [a, b]) consumer.beat()
   return { group, a, b }
 }
 

@@ -38,7 +38,7 @@ function rejoin(harness: MigrationHarness, { memberId }: { memberId: string }, o
 function owning(partitions: readonly number[]): Uint8Array {
   const bytes = [...subscription(['t'])]
   if (partitions.length === 0) return Uint8Array.from(bytes)
-  const numbers = partitions.flatMap((one) => [0, 0, 0, one])
+  const numbers = partitions.flatMap((partition) => [0, 0, 0, partition])
   return Uint8Array.from([...bytes.slice(0, -4), 0, 0, 0, 1, 0, 1, 0x74, 0, 0, 0, partitions.length, ...numbers])
 }
 

@@ -331,7 +331,7 @@ const steps = fc.array(fc.tuple(kinds, fc.nat(50)), { minLength: 10, maxLength: 
  * The first consumer receives the response to its JoinGroup late, and its SyncGroup is refused. Its session has been
  * running since the response was sent.
  */
-const THOUGHT_DEAD: [string, number][] = [
+const LATE_JOIN_RESPONSE: [string, number][] = [
   ['join', 1],
   ['join', 22],
   ['late', 0],
@@ -362,7 +362,7 @@ test('in a group with random members of both protocols, no partition has two own
       world.comeToRest()
       for (const type of world.types) types.add(type)
     }),
-    { numRuns: 40 * inject('depth'), examples: [[THOUGHT_DEAD]] },
+    { numRuns: 40 * inject('depth'), examples: [[LATE_JOIN_RESPONSE]] },
   )
   expect(types).toEqual(new Set(['none', 'classic', 'consumer']))
 })

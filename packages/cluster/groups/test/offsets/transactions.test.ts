@@ -56,9 +56,9 @@ class Transactions {
   failOver(): void {
     this.harness.reload()
     const { shard } = this.harness
-    for (const one of this.log)
-      if ('commit' in one) shard.transactionEnded?.(one.producerId, one.commit)
-      else shard.replay(one.key, one.value, one.producerId)
+    for (const entry of this.log)
+      if ('commit' in entry) shard.transactionEnded?.(entry.producerId, entry.commit)
+      else shard.replay(entry.key, entry.value, entry.producerId)
   }
 
   /** Fetches the offset with `requireStable`, and returns the offset or the error. */
@@ -69,7 +69,7 @@ class Transactions {
     const reply = (response: OffsetFetchResponse): void => void (answer = response)
     const request = { kind: 'offsetFetch', groupId: 'g', memberId: null, memberEpoch: -1, topics, reply } as const
     const { responses } = shard.handle({ ...request, requireStable: true }, nowMs)
-    for (const one of responses) one.reply(one.response)
+    for (const pending of responses) pending.reply(pending.response)
     const [found] = (answer as unknown as OffsetFetchResponse).topics[0]?.partitions ?? []
     return found?.error === ErrorCode.UNSTABLE_OFFSET_COMMIT ? 'unstable' : (found?.offset ?? 'none')
   }
@@ -180,7 +180,7 @@ describe('offsets that are committed in a transaction', () => {
       harness.beat('a', -1)
       const left = compacted(harness.log)
       const shard = createGroupShard(harness.config, harness.topics, new SeededRandom('2'))
-      for (const { key, value } of left.filter((one) => first.has(one))) shard.replay(key, value)
+      for (const { key, value } of left.filter((record) => first.has(record))) shard.replay(key, value)
       const value = { offset: 5, leaderEpoch: -1, metadata: '', commitMs: harness.nowMs, topicId: ZERO_UUID }
       const offset = encodeGroupRecord({
         name: 'offsetCommit',
@@ -189,7 +189,7 @@ describe('offsets that are committed in a transaction', () => {
       })
       shard.replay(offset.key, offset.value, 7)
       shard.transactionEnded?.(7, commit)
-      for (const { key, value: bytes } of left.filter((one) => !first.has(one))) shard.replay(key, bytes)
+      for (const { key, value: bytes } of left.filter((record) => !first.has(record))) shard.replay(key, bytes)
       shard.loaded(harness.nowMs)
       // Without its pattern the member would lose its partitions.
       expect(shard.tick(harness.nowMs).records).toEqual([])

@@ -9,7 +9,7 @@ function bytes(text: string): Uint8Array {
   const parts = text.match(/'[^']*'|[0-9a-f]{2}/g) ?? []
   return Uint8Array.from(
     parts.flatMap((part) =>
-      part.startsWith("'") ? Array.from(part.slice(1, -1), (one) => one.charCodeAt(0)) : [parseInt(part, 16)],
+      part.startsWith("'") ? Array.from(part.slice(1, -1), (char) => char.charCodeAt(0)) : [parseInt(part, 16)],
     ),
   )
 }

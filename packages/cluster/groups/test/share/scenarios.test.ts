@@ -15,10 +15,10 @@ class Scenario {
   run(command: string): string[] {
     const lines = this.execute(command.split(' '))
     this.world.harness.advance(0)
-    for (const round of this.world.rounds.filter((one) => !this.shownRounds.has(one))) {
+    for (const round of this.world.rounds.filter((candidate) => !this.shownRounds.has(candidate))) {
       this.shownRounds.add(round)
       lines.push(
-        `store: ${round.changes.map((one) => `${one.action} ${one.partition} at ${one.startOffset}`).join(', ')}`,
+        `store: ${round.changes.map((change) => `${change.action} ${change.partition} at ${change.startOffset}`).join(', ')}`,
       )
     }
     if (this.change?.waits === false) {

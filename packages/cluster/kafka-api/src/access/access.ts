@@ -93,6 +93,6 @@ export function splitByAccess<T>(
 ): { readonly allowed: T[]; readonly denied: T[] } | null {
   const allowed: T[] = []
   const denied: T[] = []
-  for (const one of all) (isAllowed(one) ? allowed : denied).push(one)
+  for (const item of all) (isAllowed(item) ? allowed : denied).push(item)
   return denied.length === 0 ? null : { allowed, denied }
 }

@@ -54,15 +54,15 @@ const SUBJECTS: ReadonlyMap<number, Subjects> = new Map([
   entryFor(ElectLeadersApi, ({ topicPartitions }) => topicPartitions?.map(({ topic }) => topic) ?? ['all partitions']),
   entryFor(AlterPartitionReassignmentsApi, ({ topics }) => topics.map(({ name }) => name)),
   entryFor(CreateAclsApi, ({ creations }) =>
-    creations.map((one) => formatAcl(one.resourceType, one.resourceName, one)),
+    creations.map((acl) => formatAcl(acl.resourceType, acl.resourceName, acl)),
   ),
   entryFor(DeleteAclsApi, ({ filters }) =>
-    filters.map((one) =>
-      formatAcl(one.resourceTypeFilter, one.resourceNameFilter, { ...one, principal: one.principalFilter }),
+    filters.map((filter) =>
+      formatAcl(filter.resourceTypeFilter, filter.resourceNameFilter, { ...filter, principal: filter.principalFilter }),
     ),
   ),
   entryFor(AlterClientQuotasApi, ({ entries }) =>
-    entries.map(({ entity }) => entity.map((one) => `${one.entityType}=${one.entityName ?? '<default>'}`).join(',')),
+    entries.map(({ entity }) => entity.map((part) => `${part.entityType}=${part.entityName ?? '<default>'}`).join(',')),
   ),
   entryFor(AlterUserScramCredentialsApi, ({ deletions, upsertions }) =>
     [...deletions, ...upsertions].map(({ name }) => `User:${name}`),

@@ -32,7 +32,7 @@ export class AuditLog {
     if (!hasAuthorizer && exchange.connection.caller.principal === ANONYMOUS) return
     const subjects = auditSubjects(exchange.api, request)
     if (subjects.length === 0) return
-    const shown = subjects.slice(0, MAX_SUBJECTS).map((one) => one.slice(0, MAX_SUBJECT))
+    const shown = subjects.slice(0, MAX_SUBJECTS).map((subject) => subject.slice(0, MAX_SUBJECT))
     const fields = { ...senderFields(exchange), subjects: shown, count: subjects.length }
     this.world.log.info(fields, 'an administrative request was accepted')
   }

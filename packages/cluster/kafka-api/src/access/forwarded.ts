@@ -68,16 +68,16 @@ export const deleteTopicsAccess: AccessRule<DeleteTopicsRequest, DeleteTopicsRes
   const mayDelete = (name: string | null): boolean => name !== null && permissions.mayTopic(Operation.DELETE, name)
   // Let a topic with neither name nor id through, because the controller rejects it.
   const isNamed = ({ name, topicId }: NamedTopic): boolean => name !== null || topicId !== ZERO_UUID
-  const topics = splitByAccess(request.topics, (one) => !isNamed(one) || mayDelete(resolveName(one)))
+  const topics = splitByAccess(request.topics, (topic) => !isNamed(topic) || mayDelete(resolveName(topic)))
   const names = splitByAccess(request.topicNames, mayDelete)
   if (topics === null && names === null) return null
-  const deniedTopic = (one: NamedTopic): DeleteTopicsResponse['responses'][number] => {
-    const name = resolveName(one)
+  const deniedTopic = (topic: NamedTopic): DeleteTopicsResponse['responses'][number] => {
+    const name = resolveName(topic)
     if (name === null)
-      return { ...one, errorCode: ErrorCode.UNKNOWN_TOPIC_ID, errorMessage: 'there is no topic with this id' }
+      return { ...topic, errorCode: ErrorCode.UNKNOWN_TOPIC_ID, errorMessage: 'there is no topic with this id' }
     const isVisible = permissions.canDescribe(ResourceType.TOPIC, name)
-    if (isVisible && image.topicByName(name) === null) return { ...one, ...UNKNOWN_TOPIC }
-    return { name: isVisible ? name : one.name, topicId: one.topicId, ...TOPIC_DENIED }
+    if (isVisible && image.topicByName(name) === null) return { ...topic, ...UNKNOWN_TOPIC }
+    return { name: isVisible ? name : topic.name, topicId: topic.topicId, ...TOPIC_DENIED }
   }
   const denied = [
     ...(topics?.denied ?? []),
@@ -144,9 +144,10 @@ export function alterConfigsAccess<
       image.topicByName(name) === null ? null : image.configs({ kind: 'topic', name })
     const resources = splitByAccess(
       request.resources,
-      (one) =>
-        configsError(one, Operation.ALTER_CONFIGS, permissions) === null &&
-        (!changesMirrorSettings(one.configs, settingsFor(one.resourceName)) || permissions.mayCluster(Operation.ALTER)),
+      (resource) =>
+        configsError(resource, Operation.ALTER_CONFIGS, permissions) === null &&
+        (!changesMirrorSettings(resource.configs, settingsFor(resource.resourceName)) ||
+          permissions.mayCluster(Operation.ALTER)),
     )
     if (resources === null) return null
     const denied = resources.denied.map(({ resourceType, resourceName }) => ({

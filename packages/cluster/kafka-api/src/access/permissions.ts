@@ -29,7 +29,7 @@ export const CLUSTER_OPERATIONS = toBitField(
 )
 
 function toBitField(...operations: readonly Operation[]): number {
-  return operations.reduce((all, one) => all | (1 << one), 0)
+  return operations.reduce((all, operation) => all | (1 << operation), 0)
 }
 
 /** Called when an operation of a request was denied. */

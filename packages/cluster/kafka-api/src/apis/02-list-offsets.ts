@@ -166,7 +166,9 @@ export const listOffsetsAccess: AccessRule<ListOffsetsRequest, ListOffsetsRespon
   if (topics === null) return null
   const denied = topics.denied.map(({ name, partitions }) => ({
     name,
-    partitions: partitions.map((one) => failedPartition(one.partitionIndex, ErrorCode.TOPIC_AUTHORIZATION_FAILED)),
+    partitions: partitions.map((partition) =>
+      failedPartition(partition.partitionIndex, ErrorCode.TOPIC_AUTHORIZATION_FAILED),
+    ),
   }))
   return {
     request: { ...request, topics: topics.allowed },

@@ -83,8 +83,8 @@ function namedTopics({ topics }: MetadataRequest, version: number): readonly Req
  */
 function estimateWork(image: ClusterImage, named: readonly RequestedTopic[] | null): number {
   let work = 0
-  for (const one of named ?? image.topics.values()) {
-    work += TOPIC_WORK + (('partitions' in one ? one : findTopic(image, one))?.partitions.length ?? 0)
+  for (const topic of named ?? image.topics.values()) {
+    work += TOPIC_WORK + (('partitions' in topic ? topic : findTopic(image, topic))?.partitions.length ?? 0)
     if (named === null && work > LIMITS.describedPartitionsPerTurn) return Infinity
   }
   return work
@@ -236,11 +236,11 @@ class MetadataBuilder {
     const named = namedTopics(this.request, this.exchange.version)
     if (named === null) yield* this.listedTopics()
     const seen = new Set<string>()
-    for (const one of named ?? []) {
-      const key = isById(one) ? `/${one.topicId}` : (one.name ?? '')
+    for (const requested of named ?? []) {
+      const key = isById(requested) ? `/${requested.topicId}` : (requested.name ?? '')
       if (seen.has(key)) continue
       seen.add(key)
-      yield findTopic(this.image, one) ?? this.missingTopic(one)
+      yield findTopic(this.image, requested) ?? this.missingTopic(requested)
     }
   }
 
@@ -336,7 +336,7 @@ export const metadataAccess: AccessRule<AuthorizedRequest, MetadataResponse> = (
   const isAll = namedTopics(request, version) === null
   const named = splitByAccess(
     request.topics ?? [],
-    (one) => isById(one) || permissions.mayTopic(Operation.DESCRIBE, one.name ?? ''),
+    (topic) => isById(topic) || permissions.mayTopic(Operation.DESCRIBE, topic.name ?? ''),
   )
   const denied = (named?.denied ?? []).map(({ name }) => deniedTopic(name, ZERO_UUID))
   // If every topic was denied, the remaining list is empty. Version 0 reads that as all topics, so hide the result.

@@ -212,7 +212,7 @@ export const offsetFetchAccess: AccessRule<OffsetFetchRequest, OffsetFetchRespon
     return {
       request: { ...request, groups: allowed.map(({ group }) => group) },
       complete: (response) => {
-        const groups = response.groups.map((one, at) => allowed[at]?.complete(one) ?? one)
+        const groups = response.groups.map((group, at) => allowed[at]?.complete(group) ?? group)
         return batchedResponse([...groups, ...denied])
       },
     }

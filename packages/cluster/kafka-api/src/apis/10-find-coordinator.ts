@@ -31,11 +31,11 @@ export function findCoordinator(
   const keys = hasList ? [...new Set(coordinatorKeys)] : [key]
   const { groups, transactions } = deps.broker
   deps.leaderResponses.respond(exchange, (leaders) => {
-    const found = keys.map((one) => {
-      if (keyType === GROUP) return describeCoordinator(one, groups.coordinatorPartition(one), leaders)
-      if (keyType === TRANSACTION) return describeCoordinator(one, transactions.coordinatorPartition(one), leaders)
+    const found = keys.map((id) => {
+      if (keyType === GROUP) return describeCoordinator(id, groups.coordinatorPartition(id), leaders)
+      if (keyType === TRANSACTION) return describeCoordinator(id, transactions.coordinatorPartition(id), leaders)
       const reason = `unknown coordinator type ${keyType}; use 0 for groups and 1 for transactions`
-      return notFound(one, ErrorCode.INVALID_REQUEST, reason)
+      return notFound(id, ErrorCode.INVALID_REQUEST, reason)
     })
     const { nodeId, host, port, errorCode, errorMessage } = (hasList ? undefined : found[0]) ?? NO_COORDINATOR
     return { throttleTimeMs: 0, errorCode, errorMessage, nodeId, host, port, coordinators: hasList ? found : [] }
@@ -68,15 +68,15 @@ export const findCoordinatorAccess: AccessRule<FindCoordinatorRequest, FindCoord
   if (keyType !== GROUP && keyType !== TRANSACTION) return null
   const isGroup = keyType === GROUP
   const { errorCode, errorMessage } = isGroup ? GROUP_DENIED : TRANSACTIONAL_ID_DENIED
-  const isAllowed = (one: string): boolean =>
-    isGroup ? permissions.mayGroup(Operation.DESCRIBE, one) : permissions.mayTransactionalId(Operation.DESCRIBE, one)
+  const isAllowed = (id: string): boolean =>
+    isGroup ? permissions.mayGroup(Operation.DESCRIBE, id) : permissions.mayTransactionalId(Operation.DESCRIBE, id)
   if (version < BATCHED_SINCE) {
     if (isAllowed(key)) return null
     return { response: { throttleTimeMs: 0, ...notFound(key, errorCode, errorMessage), coordinators: [] } }
   }
   const keys = splitByAccess([...new Set(coordinatorKeys)], isAllowed)
   if (keys === null) return null
-  const denied = keys.denied.map((one) => notFound(one, errorCode, errorMessage))
+  const denied = keys.denied.map((id) => notFound(id, errorCode, errorMessage))
   return {
     request: { ...request, coordinatorKeys: keys.allowed },
     complete: (response) => ({ ...response, coordinators: [...response.coordinators, ...denied] }),

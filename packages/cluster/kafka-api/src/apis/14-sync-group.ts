@@ -50,7 +50,10 @@ function toSyncGroup(request: SyncGroupRequest): Omit<SyncGroup, 'reply'> {
     protocolType,
     protocolName,
     // Copy the assignments, because the coordinator retains them and a view would pin the whole request buffer.
-    assignments: assignments.map((one) => ({ memberId: one.memberId, assignment: Uint8Array.from(one.assignment) })),
+    assignments: assignments.map((entry) => ({
+      memberId: entry.memberId,
+      assignment: Uint8Array.from(entry.assignment),
+    })),
   }
 }
 
@@ -73,7 +76,7 @@ export const syncGroupAccess: AccessRule<SyncGroupRequest, SyncGroupResponse> = 
   if (!permissions.mayGroup(Operation.READ, groupId)) return { response: failed(ErrorCode.GROUP_AUTHORIZATION_FAILED) }
   const assignedTopics = (assignment: Uint8Array = NO_ASSIGNMENT): readonly string[] =>
     topicsOfMember({ metadata: NO_ASSIGNMENT, assignment })
-  const sent = new Set(assignedTopics(request.assignments.find((one) => one.memberId === memberId)?.assignment))
+  const sent = new Set(assignedTopics(request.assignments.find((entry) => entry.memberId === memberId)?.assignment))
   return {
     complete(response) {
       if (!permissions.mayGroup(Operation.READ, groupId)) return failed(ErrorCode.GROUP_AUTHORIZATION_FAILED)

@@ -31,7 +31,7 @@ export function addPartitionsToTxn(
     image.topicByName(topic)?.partitions[partition] !== undefined
   const respondWith = (errorFor: (topic: string, partition: number) => ErrorCode): AddPartitionsToTxnResponse =>
     buildResponse(topics, (topic, partition) => fencedError(errorFor(topic, partition), exchange, FENCED_SINCE))
-  if (!topics.every(({ name, partitions }) => partitions.every((one) => exists(name, one))))
+  if (!topics.every(({ name, partitions }) => partitions.every((index) => exists(name, index))))
     return exchange.respond(
       respondWith((topic, partition) =>
         exists(topic, partition) ? ErrorCode.OPERATION_NOT_ATTEMPTED : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,

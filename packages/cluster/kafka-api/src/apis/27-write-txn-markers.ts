@@ -42,7 +42,7 @@ function logFields({ producerId, producerEpoch, transactionResult, topics }: Mar
   const partitions = topics
     .slice(0, MAX_LOGGED)
     .flatMap(({ name, partitionIndexes }) =>
-      partitionIndexes.slice(0, MAX_LOGGED).map((one) => `${name.slice(0, 249)}-${one}`),
+      partitionIndexes.slice(0, MAX_LOGGED).map((index) => `${name.slice(0, 249)}-${index}`),
     )
   return { producerId, producerEpoch, outcome: transactionResult ? 'commit' : 'abort', partitions }
 }

@@ -56,11 +56,11 @@ function commit(
   const topics = requested.existing.map(({ topic, partitions }) => ({
     name: topic.name,
     id: topic.id,
-    partitions: partitions.map((one) => ({
-      partition: one.partitionIndex,
-      offset: one.committedOffset,
-      leaderEpoch: one.committedLeaderEpoch,
-      metadata: one.committedMetadata ?? '',
+    partitions: partitions.map((entry) => ({
+      partition: entry.partitionIndex,
+      offset: entry.committedOffset,
+      leaderEpoch: entry.committedLeaderEpoch,
+      metadata: entry.committedMetadata ?? '',
     })),
   }))
   const respond = (results: TxnOffsetCommitResponse['topics']): void =>

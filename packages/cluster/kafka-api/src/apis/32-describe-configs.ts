@@ -81,9 +81,9 @@ export function describeConfigs(
   const describeAll = (): void => {
     const results: ResourceResponse[] = []
     const size = new ResponseSize(responseBudget)
-    const take = (one: Resource): void => {
-      const result = size.isReached ? null : describer.describe(one)
-      results.push(result !== null && size.tryAdd(result) ? result : tooLargeResult(one, size))
+    const take = (resource: Resource): void => {
+      const result = size.isReached ? null : describer.describe(resource)
+      results.push(result !== null && size.tryAdd(result) ? result : tooLargeResult(resource, size))
     }
     const done = (): void => {
       if (size.isReached && size.isReduced && clock.monotonicUs() < deadlineUs) timers.after(RETRY_US, again)
@@ -104,11 +104,18 @@ export function describeConfigs(
  * times larger than the name that requests it.
  */
 function deduplicate({ resources }: DescribeConfigsRequest): readonly Resource[] {
-  return Array.from(Map.groupBy(resources, (one) => `${one.resourceType}/${one.resourceName}`).values(), (entries) => {
-    const { resourceType, resourceName } = entries[0] as NamedResource
-    const lists = entries.map(({ configurationKeys }) => configurationKeys ?? [])
-    return { resourceType, resourceName, keys: lists.some(({ length }) => length === 0) ? null : new Set(lists.flat()) }
-  })
+  return Array.from(
+    Map.groupBy(resources, (resource) => `${resource.resourceType}/${resource.resourceName}`).values(),
+    (entries) => {
+      const { resourceType, resourceName } = entries[0] as NamedResource
+      const lists = entries.map(({ configurationKeys }) => configurationKeys ?? [])
+      return {
+        resourceType,
+        resourceName,
+        keys: lists.some(({ length }) => length === 0) ? null : new Set(lists.flat()),
+      }
+    },
+  )
 }
 
 /**
@@ -344,12 +351,12 @@ export const describeConfigsAccess: AccessRule<DescribeConfigsRequest, DescribeC
 }) => {
   const resources = splitByAccess(
     request.resources,
-    (one) => configsError(one, Operation.DESCRIBE_CONFIGS, permissions) === null,
+    (resource) => configsError(resource, Operation.DESCRIBE_CONFIGS, permissions) === null,
   )
   if (resources === null) return null
-  const denied = resources.denied.map((one) => {
-    const error = configsError(one, Operation.DESCRIBE_CONFIGS, permissions) ?? CLUSTER_DENIED
-    return errorResult(one, error.errorCode, error.errorMessage)
+  const denied = resources.denied.map((resource) => {
+    const error = configsError(resource, Operation.DESCRIBE_CONFIGS, permissions) ?? CLUSTER_DENIED
+    return errorResult(resource, error.errorCode, error.errorMessage)
   })
   return {
     request: { ...request, resources: resources.allowed },

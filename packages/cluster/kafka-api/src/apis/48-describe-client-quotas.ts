@@ -31,7 +31,7 @@ export function describeClientQuotas(
 function matches(entity: readonly QuotaEntityPart[], { components, strict }: DescribeClientQuotasRequest): boolean {
   if (strict && entity.length !== components.length) return false
   return components.every(({ entityType, matchType, match }) => {
-    const part = entity.find((one) => one.entityType === entityType)
+    const part = entity.find((candidate) => candidate.entityType === entityType)
     return part !== undefined && (matchType === ANY || isNamed(part, match))
   })
 }

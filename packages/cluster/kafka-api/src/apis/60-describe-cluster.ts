@@ -41,11 +41,11 @@ function describe(request: DescribeClusterRequest, { broker, listener }: Handler
   const { image, controller, config } = broker
   const live = liveEndpoints(image, listener.name)
   const brokers: DescribeClusterResponse['brokers'][number][] = []
-  for (const one of image.brokers.values()) {
-    const endpoint = one.fenced && !request.includeFencedBrokers ? null : findEndpoint(one, listener.name)
+  for (const node of image.brokers.values()) {
+    const endpoint = node.fenced && !request.includeFencedBrokers ? null : findEndpoint(node, listener.name)
     if (endpoint === null) continue
     const { nodeId: brokerId, host, port, rack } = endpoint
-    brokers.push({ brokerId, host, port, rack, isFenced: one.fenced })
+    brokers.push({ brokerId, host, port, rack, isFenced: node.fenced })
   }
   return {
     throttleTimeMs: 0,

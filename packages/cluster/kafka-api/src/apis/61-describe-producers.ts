@@ -51,15 +51,15 @@ function describe(topic: string, partitionIndex: number, { broker }: HandlerDeps
   if (typeof producers === 'number') return failedPartition(partitionIndex, producers)
   const activeProducers: PartitionResponse['activeProducers'][number][] = []
   const described = { partitionIndex, errorCode: ErrorCode.NONE, errorMessage: null, activeProducers }
-  for (const one of producers) {
+  for (const producer of producers) {
     if (activeProducers.length === MAX_PRODUCERS) return { ...described, errorMessage: TRUNCATED }
     activeProducers.push({
-      producerId: one.producerId,
-      producerEpoch: one.producerEpoch,
-      lastSequence: one.lastSequence,
-      lastTimestamp: one.lastTimestamp,
-      coordinatorEpoch: one.coordinatorEpoch,
-      currentTxnStartOffset: one.txnStartOffset,
+      producerId: producer.producerId,
+      producerEpoch: producer.producerEpoch,
+      lastSequence: producer.lastSequence,
+      lastTimestamp: producer.lastTimestamp,
+      coordinatorEpoch: producer.coordinatorEpoch,
+      currentTxnStartOffset: producer.txnStartOffset,
     })
   }
   return described

@@ -29,7 +29,9 @@ export function describeShareGroupOffsets(
   deps: HandlerDeps,
 ): void {
   const requests = [...Map.groupBy(groups, ({ groupId }) => groupId)].map(([groupId, entries]) => {
-    const topics = entries.some((one) => one.topics === null) ? null : entries.flatMap((one) => one.topics ?? [])
+    const topics = entries.some((entry) => entry.topics === null)
+      ? null
+      : entries.flatMap((entry) => entry.topics ?? [])
     return findPartitions({ groupId, topics }, exchange, deps)
   })
   const done = (found: readonly Found[]): void => {
@@ -63,7 +65,7 @@ function findPartitions(
           ([name, entries]) =>
             topicFor(
               name,
-              [...new Set(entries.flatMap((one) => one.partitions))],
+              [...new Set(entries.flatMap((entry) => entry.partitions))],
               topicError?.(name) ?? ErrorCode.NONE,
             ),
         )

@@ -33,7 +33,7 @@ export function alterShareGroupOffsets(
   const responses = requested.withError(ErrorCode.NONE).map(({ name, partitions }) => ({
     topicName: name,
     topicId: ids.get(name) ?? ZERO_UUID,
-    partitions: partitions.map((one) => ({ ...one, errorMessage: null })),
+    partitions: partitions.map((partition) => ({ ...partition, errorMessage: null })),
   }))
   const coordinatorRequest = {
     groupId,

@@ -58,8 +58,8 @@ const NO_STATE = {
 }
 
 function topicResponses(found: readonly TopicResponse[], deleted: ReadonlySet<Uuid>): TopicResponse[] {
-  return found.map((one) =>
-    one.errorCode !== ErrorCode.NONE || deleted.has(one.topicId) ? one : { ...one, ...NO_STATE },
+  return found.map((topic) =>
+    topic.errorCode !== ErrorCode.NONE || deleted.has(topic.topicId) ? topic : { ...topic, ...NO_STATE },
   )
 }
 

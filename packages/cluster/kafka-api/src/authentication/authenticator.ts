@@ -25,7 +25,7 @@ export class Authenticator {
 
   /** Starts a SASL exchange; null if this mechanism is not enabled. */
   begin(name: string): SaslExchange | null {
-    const mechanism = this.settings.mechanisms.find((one) => one === name)
+    const mechanism = this.settings.mechanisms.find((enabled) => enabled === name)
     const { verifyToken } = this.settings
     if (mechanism === undefined) return null
     if (mechanism === 'PLAIN') return new PlainExchange(this.plain)

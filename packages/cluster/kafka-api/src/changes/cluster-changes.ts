@@ -28,7 +28,10 @@ export const configChanges: Describe<{ readonly resources: readonly Resource[] }
   return ({ responses }) =>
     before.flatMap(({ kind, name, settings: old }): Change[] => {
       const isDone = responses.some(
-        (one) => one.errorCode === ErrorCode.NONE && KINDS[one.resourceType] === kind && one.resourceName === name,
+        (response) =>
+          response.errorCode === ErrorCode.NONE &&
+          KINDS[response.resourceType] === kind &&
+          response.resourceName === name,
       )
       const settings = isDone ? diffSettings(old, image.configs({ kind, name })).map(redactSecret) : []
       if (settings.length === 0) return []

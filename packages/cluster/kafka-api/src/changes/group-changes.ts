@@ -73,7 +73,7 @@ export const offsetCommitChanges: Describe<OffsetCommitRequest, OffsetCommitResp
   const requested = request.topics.map((topic) => ({ name: resolveName(topic, broker), partitions: topic.partitions }))
   const hadMembers = view.protocolType !== ''
   const rewinds = requested.some(({ name: topic, partitions }) =>
-    partitions.some((one) => one.committedOffset < (view.offset(topic, one.partitionIndex)?.offset ?? 0)),
+    partitions.some((entry) => entry.committedOffset < (view.offset(topic, entry.partitionIndex)?.offset ?? 0)),
   )
   if (!hadMembers && !rewinds) return NO_CHANGES
   const before = committedOffsets(broker, name, requested)
@@ -97,7 +97,7 @@ export const offsetCommitChanges: Describe<OffsetCommitRequest, OffsetCommitResp
  * replace a locally committed offset.
  */
 function isMirrored({ topics }: OffsetCommitRequest): boolean {
-  return topics.every(({ partitions }) => partitions.every((one) => isMirroredEpoch(one.committedLeaderEpoch)))
+  return topics.every(({ partitions }) => partitions.every((entry) => isMirroredEpoch(entry.committedLeaderEpoch)))
 }
 
 type CommittedTopic = OffsetCommitRequest['topics'][number]
@@ -114,7 +114,7 @@ function requestedOffsets(
 ): ReadonlyMap<string, ReadonlyMap<number, number>> {
   const byName = Map.groupBy(topics, (topic) => resolveName(topic, broker))
   const readOffsets = (all: readonly CommittedTopic[]): ReadonlyMap<number, number> =>
-    new Map(all.flatMap(({ partitions }) => partitions.map((one) => [one.partitionIndex, one.committedOffset])))
+    new Map(all.flatMap(({ partitions }) => partitions.map((entry) => [entry.partitionIndex, entry.committedOffset])))
   return new Map(Array.from(byName, ([name, all]) => [name, readOffsets(all)]))
 }
 
@@ -125,7 +125,7 @@ export const alterShareOffsetsChanges: Describe<AlterShareGroupOffsetsRequest, A
 }) => {
   const requested = new Map(
     topics.flatMap(({ topicName, partitions }) =>
-      partitions.map((one) => [`${topicName}:${one.partitionIndex}`, one.startOffset]),
+      partitions.map((entry) => [`${topicName}:${entry.partitionIndex}`, entry.startOffset]),
     ),
   )
   return ({ responses }) => {
@@ -157,7 +157,7 @@ export const markerChanges: Describe<WriteTxnMarkersRequest, WriteTxnMarkersResp
       const partitions = topics.flatMap(({ name: topic, partitions: written }) =>
         filterSuccessful(written).map(({ partitionIndex: partition }) => ({ topic, partition })),
       )
-      const isCommit = markers.find((one) => one.producerId === producerId)?.transactionResult === true
+      const isCommit = markers.find((marker) => marker.producerId === producerId)?.transactionResult === true
       const action = isCommit ? 'commit' : 'abort'
       return partitions.length === 0
         ? []

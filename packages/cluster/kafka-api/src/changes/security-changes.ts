@@ -26,11 +26,11 @@ import { filterSuccessful } from './topic-changes.ts'
 import { classifyChange, type Change, type Describe, diffSettings } from './types.ts'
 
 export const createAclsChanges: Describe<CreateAclsRequest, CreateAclsResponse> = ({ creations }, { image }) => {
-  const existed = creations.map((one) => hasAcl(image.acls, one))
+  const existed = creations.map((creation) => hasAcl(image.acls, creation))
   return ({ results }) =>
-    creations.flatMap((one, at) =>
-      results[at]?.errorCode === ErrorCode.NONE && existed[at] === false && hasAcl(image.acls, one)
-        ? [aclChange(decodeAcl(one), 'create')]
+    creations.flatMap((creation, at) =>
+      results[at]?.errorCode === ErrorCode.NONE && existed[at] === false && hasAcl(image.acls, creation)
+        ? [aclChange(decodeAcl(creation), 'create')]
         : [],
     )
 }
@@ -40,7 +40,7 @@ export const deleteAclsChanges: Describe<DeleteAclsRequest, DeleteAclsResponse> 
   return ({ filterResults }) => {
     const results = filterSuccessful(filterResults)
     const named = results.flatMap(({ matchingAcls }) =>
-      filterSuccessful(matchingAcls).map((one) => decodeAcl({ ...one, resourcePatternType: one.patternType })),
+      filterSuccessful(matchingAcls).map((match) => decodeAcl({ ...match, resourcePatternType: match.patternType })),
     )
     // If the controller's response was lost, no deleted ACLs are listed, so derive them from the metadata.
     const isNamed = named.length > 0 || results.length === 0
@@ -49,7 +49,7 @@ export const deleteAclsChanges: Describe<DeleteAclsRequest, DeleteAclsResponse> 
 }
 
 function deletedBy(filters: DeleteAclsRequest['filters'], before: readonly Acl[], now: Acls): readonly Acl[] {
-  const wanted = filters.map((one) => decodeAclFilter(one))
+  const wanted = filters.map((encoded) => decodeAclFilter(encoded))
   return before.filter((acl) => !now.has(acl) && wanted.some((filter) => matchesFilter(acl, filter)))
 }
 
@@ -94,7 +94,7 @@ export const quotaChanges: Describe<AlterClientQuotasRequest, AlterClientQuotasR
       if (results[at]?.errorCode !== ErrorCode.NONE) return []
       const after = readLimits(entity)
       const settings = diffSettings(limits, after)
-      const name = entity.map((one) => `${one.entityType}=${one.entityName ?? '<default>'}`).join(',')
+      const name = entity.map((part) => `${part.entityType}=${part.entityName ?? '<default>'}`).join(',')
       return settings.length === 0 ? [] : [{ type: 'quota', name, action: classifyChange(limits, after), settings }]
     })
 }
@@ -113,8 +113,8 @@ export const userChanges: Describe<AlterUserScramCredentialsRequest, AlterUserSc
       const [old, present] = [before.get(name) ?? new Map(), readCredentials(name)] as const
       const mechanisms = [...new Set([...old.keys(), ...present.keys()])] as string[]
       const settings = mechanisms
-        .filter((one) => !isSame(old.get(one), present.get(one)))
-        .map((one) => ({ name: one, from: null, to: null, isHidden: true as const }))
+        .filter((mechanism) => !isSame(old.get(mechanism), present.get(mechanism)))
+        .map((mechanism) => ({ name: mechanism, from: null, to: null, isHidden: true as const }))
       if (settings.length === 0) return []
       const action = old.size === 0 ? 'create' : present.size === 0 ? 'delete' : 'alter'
       return [{ type: 'user', name, action, settings }]

@@ -73,7 +73,8 @@ export const deleteTopicsChanges: Describe<DeleteTopicsRequest, DeleteTopicsResp
   const before = [...byId, ...request.topicNames.map((name) => image.topicByName(name))]
   return ({ responses }) =>
     responses.flatMap(({ name, topicId, errorCode }): Change[] => {
-      const topic = before.find((one) => one !== null && (one.name === name || one.id === topicId)) ?? null
+      const topic =
+        before.find((candidate) => candidate !== null && (candidate.name === name || candidate.id === topicId)) ?? null
       if (errorCode !== ErrorCode.NONE || topic === null || image.topics.has(topic.id)) return []
       return [{ type: 'topic', name: topic.name, id: topic.id, action: 'delete' }]
     })
@@ -166,7 +167,7 @@ export const electionChanges: Describe<ElectLeadersRequest, ElectLeadersResponse
  * Record deletions in repartition topics are not reported. Stream applications issue them every few seconds, which
  * would drown out changes made by operators.
  */
-const CLEARED_BY_PROGRAMS = /-repartition$/
+const REPARTITION_TOPIC = /-repartition$/
 
 export const deleteRecordsChanges: Describe<DeleteRecordsRequest, DeleteRecordsResponse> = ({ topics }, broker) => {
   const readLogStart = (topic: string, partition: number): number => {
@@ -181,7 +182,7 @@ export const deleteRecordsChanges: Describe<DeleteRecordsRequest, DeleteRecordsR
   )
   return (response) =>
     response.topics.flatMap(({ name, partitions }): Change[] => {
-      if (CLEARED_BY_PROGRAMS.test(name)) return []
+      if (REPARTITION_TOPIC.test(name)) return []
       const deleted = partitions.flatMap(({ partitionIndex: partition, lowWatermark, errorCode }) => {
         const from = before.get(name)?.get(partition) ?? -1
         // The leader deletes at once. Only the wait for its followers can time out.

@@ -22,7 +22,7 @@ export function findEndpoint(broker: BrokerImage, listener: string): ClientEndpo
   const endpoint =
     listener === NODE_LISTENER
       ? findPeerEndpoint(broker.endpoints)
-      : broker.endpoints.find((one) => one.name === listener)
+      : broker.endpoints.find((candidate) => candidate.name === listener)
   return endpoint === undefined
     ? null
     : { nodeId: broker.id, host: endpoint.host, port: endpoint.port, rack: broker.rack }

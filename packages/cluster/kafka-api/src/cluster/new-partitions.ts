@@ -61,7 +61,8 @@ function isBeingCreated(requested: RequestedTopic, exchange: Exchange, deps: Han
   if (topic === null) return false
   const { replicas } = deps.broker
   return (
-    requested.partitions.some((one) => replicas.isCreatingLeader(topic.id, one)) && isAuthorized(topic.name, exchange)
+    requested.partitions.some((index) => replicas.isCreatingLeader(topic.id, index)) &&
+    isAuthorized(topic.name, exchange)
   )
 }
 
@@ -85,6 +86,6 @@ export function indexedPartitions(request: {
 }): readonly RequestedTopic[] {
   return request.topics.map(({ name, partitions }) => ({
     name,
-    partitions: partitions.map((one) => one.partitionIndex),
+    partitions: partitions.map((partition) => partition.partitionIndex),
   }))
 }

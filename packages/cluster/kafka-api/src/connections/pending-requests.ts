@@ -87,7 +87,8 @@ export class PendingRequests {
   /** Returns the memory held by waiting requests that started before `startUs`. */
   bytesWaitingSince(startUs: number): number {
     let bytes = 0
-    for (const one of this.exchanges) if (!one.isWorking && one.startUs < startUs) bytes += one.retainedBytes
+    for (const exchange of this.exchanges)
+      if (!exchange.isWorking && exchange.startUs < startUs) bytes += exchange.retainedBytes
     return bytes
   }
 
@@ -155,8 +156,8 @@ export class PendingRequests {
    * are kept.
    */
   drop(which: 'all' | 'waiting'): void {
-    const stays = (one: Exchange): boolean => which === 'waiting' && one.isWorking && !one.finished
-    const dropped = this.exchanges.filter((one) => !stays(one))
+    const stays = (exchange: Exchange): boolean => which === 'waiting' && exchange.isWorking && !exchange.finished
+    const dropped = this.exchanges.filter((exchange) => !stays(exchange))
     this.exchanges = this.exchanges.filter(stays)
     this.waitingFetches.length = 0
     this.drained()

@@ -36,7 +36,7 @@ function encodedBytes(value: unknown): number {
   let bytes = 4
   if (Array.isArray(value)) {
     if (typeof value[0] === 'number') return bytes + 4 * value.length
-    for (const one of value) bytes += encodedBytes(one)
+    for (const item of value) bytes += encodedBytes(item)
   } else for (const key in value) bytes += encodedBytes((value as Record<string, unknown>)[key])
   return bytes
 }

@@ -140,7 +140,8 @@ class IncrementalFetch implements FetchContext {
   constructor({ deps, options }: FetchContextInit, session: FetchSession) {
     this.session = session
     this.partitions = session.partitions
-    for (const one of this.partitions) one.startFetch(findReplica(deps, one.topic, one.index, options), options)
+    for (const partition of this.partitions)
+      partition.startFetch(findReplica(deps, partition.topic, partition.index, options), options)
   }
 
   started(fetch: SessionFetch): void {
@@ -150,11 +151,11 @@ class IncrementalFetch implements FetchContext {
   contents(): FetchContents {
     const topics: { name: string; id: Uuid; partitions: SessionPartition[] }[] = []
     let last: SessionPartition | null = null
-    for (const one of this.partitions) {
-      if (!one.takeChange()) continue
-      if (last?.topic === one.topic) topics.at(-1)?.partitions.push(one)
-      else topics.push({ name: one.topic.name, id: one.topic.id, partitions: [one] })
-      last = one
+    for (const partition of this.partitions) {
+      if (!partition.takeChange()) continue
+      if (last?.topic === partition.topic) topics.at(-1)?.partitions.push(partition)
+      else topics.push({ name: partition.topic.name, id: partition.topic.id, partitions: [partition] })
+      last = partition
     }
     return { sessionId: this.session.id, topics }
   }

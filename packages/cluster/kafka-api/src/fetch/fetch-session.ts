@@ -99,14 +99,14 @@ export class FetchSession {
   update(topics: readonly RequestedTopic[], forgotten: readonly ForgottenTopic[]): void {
     for (const requested of topics) {
       const { topic, partitions } = this.topicEntry(requested)
-      for (const one of requested.partitions) {
-        const known = partitions.get(one.partition)
+      for (const entry of requested.partitions) {
+        const known = partitions.get(entry.partition)
         if (known !== undefined) {
-          known.setRequest(one)
+          known.setRequest(entry)
           continue
         }
-        const added = new SessionPartition(topic, one)
-        partitions.set(one.partition, added)
+        const added = new SessionPartition(topic, entry)
+        partitions.set(entry.partition, added)
         this.order.push(added)
       }
     }
@@ -121,9 +121,9 @@ export class FetchSession {
     let at = 0
     // The lengths differ if the request listed a partition twice.
     const sameOrder = partitions.length === this.order.length
-    for (const one of this.order) {
+    for (const partition of this.order) {
       const sent = sameOrder ? partitions[at++] : undefined
-      if (sent !== undefined) one.markSent(sent)
+      if (sent !== undefined) partition.markSent(sent)
     }
   }
 

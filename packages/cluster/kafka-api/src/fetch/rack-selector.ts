@@ -29,10 +29,10 @@ class RackSelector implements ReplicaSelector {
 
   choose(followers: readonly InSyncFollower[]): number {
     let best: InSyncFollower | null = null
-    for (const one of followers) {
-      if (!this.isInRack(one.brokerId)) continue
-      const ahead = best === null ? 1 : one.durableEnd - best.durableEnd || one.brokerId - best.brokerId
-      if (ahead > 0) best = one
+    for (const follower of followers) {
+      if (!this.isInRack(follower.brokerId)) continue
+      const ahead = best === null ? 1 : follower.durableEnd - best.durableEnd || follower.brokerId - best.brokerId
+      if (ahead > 0) best = follower
     }
     return best?.brokerId ?? -1
   }

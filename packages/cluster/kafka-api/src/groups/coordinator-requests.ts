@@ -84,21 +84,21 @@ export function collectResults<R, Result, Response>(
       results[at] = result()
       countDown()
     })
-  const submit = (one: CoordinatorRequest<R, Result>, at: number): void => {
-    const overLimit = (): Result => one.failed(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
-    if (deps.redirector.redirects(exchange)) return complete(at, () => one.failed(ErrorCode.NOT_COORDINATOR))
+  const submit = (request: CoordinatorRequest<R, Result>, at: number): void => {
+    const overLimit = (): Result => request.failed(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
+    if (deps.redirector.redirects(exchange)) return complete(at, () => request.failed(ErrorCode.NOT_COORDINATOR))
     if (size.isReached) return complete(at, overLimit)
     const cancel = deps.broker.groups.submit<R>({
-      groupId: one.groupId,
-      waitsForLoading: one.waitsForLoading ?? false,
-      retainedBytes: one.retainedBytes ?? 0,
-      request: (reply) => one.request(reply),
+      groupId: request.groupId,
+      waitsForLoading: request.waitsForLoading ?? false,
+      retainedBytes: request.retainedBytes ?? 0,
+      request: (reply) => request.request(reply),
       completed: (response) =>
         complete(at, () => {
-          const result = one.toResponse(response)
+          const result = request.toResponse(response)
           return !isLimited || size.tryAdd(result) ? result : overLimit()
         }),
-      failed: (error) => complete(at, () => one.failed(error)),
+      failed: (error) => complete(at, () => request.failed(error)),
     })
     cancellations.push(cancel)
   }
@@ -111,7 +111,10 @@ export function collectResults<R, Result, Response>(
   const isStarting = (): boolean =>
     requests
       .slice(0, MAX_AWAITED_GROUPS)
-      .some((one) => (one.needsShareState === true && !groups.prepareShareState()) || groups.isStarting(one.groupId))
+      .some(
+        (request) =>
+          (request.needsShareState === true && !groups.prepareShareState()) || groups.isStarting(request.groupId),
+      )
   const serve = (): void => forEachSliced(exchange, { items: requests, take: submit, done: countDown }, world)
   whenCoordinatorStarted(exchange, { isStarting, serve }, world)
 }

@@ -32,10 +32,10 @@ export const UNKNOWN_GROUP = {
 
 export function toAssignment(partitions: readonly NamedPartitions[]): Assignment {
   return {
-    topicPartitions: partitions.map((one) => ({
-      topicId: one.topicId,
-      topicName: one.topic,
-      partitions: [...one.partitions],
+    topicPartitions: partitions.map((entry) => ({
+      topicId: entry.topicId,
+      topicName: entry.topic,
+      partitions: [...entry.partitions],
     })),
   }
 }

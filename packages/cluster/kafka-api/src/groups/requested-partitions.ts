@@ -57,13 +57,17 @@ function deduplicate<P extends RequestedPartition>(
 ): readonly TopicWithPartitions<P>[] {
   if (topics.length === 1 && topics.every(({ partitions }) => areDistinct(partitions))) return topics
   return entriesByTopic(topics).map((entries) => {
-    const partitions = entries.flatMap((entry) => entry.partitions.map((one) => [one.partitionIndex, one] as const))
+    const partitions = entries.flatMap((entry) =>
+      entry.partitions.map((partition) => [partition.partitionIndex, partition] as const),
+    )
     return { ...(entries[0] as TopicWithPartitions<P>), partitions: [...new Map(partitions).values()] }
   })
 }
 
 function areDistinct(partitions: readonly RequestedPartition[]): boolean {
-  return partitions.length < 2 || new Set(partitions.map((one) => one.partitionIndex)).size === partitions.length
+  return (
+    partitions.length < 2 || new Set(partitions.map((partition) => partition.partitionIndex)).size === partitions.length
+  )
 }
 
 /**
@@ -87,7 +91,7 @@ export class RequestedPartitions<P extends RequestedPartition> {
   get existing(): readonly { readonly topic: TopicImage; readonly partitions: readonly P[] }[] {
     const topics: { readonly topic: TopicImage; readonly partitions: readonly P[] }[] = []
     for (const { found, partitions } of this.topics) {
-      const existing = partitions.filter((one) => exists(found, one))
+      const existing = partitions.filter((partition) => exists(found, partition))
       if (found !== null && existing.length > 0) topics.push({ topic: found, partitions: existing })
     }
     return topics
@@ -97,7 +101,7 @@ export class RequestedPartitions<P extends RequestedPartition> {
   get allExist(): boolean {
     return this.topics.every(
       ({ found, error, partitions }) =>
-        error === ErrorCode.TOPIC_AUTHORIZATION_FAILED || partitions.every((one) => exists(found, one)),
+        error === ErrorCode.TOPIC_AUTHORIZATION_FAILED || partitions.every((partition) => exists(found, partition)),
     )
   }
 
@@ -118,9 +122,9 @@ export class RequestedPartitions<P extends RequestedPartition> {
     return this.topics.map(({ name, topicId, partitions, found, error }) => ({
       name,
       topicId,
-      partitions: partitions.map((one) => ({
-        partitionIndex: one.partitionIndex,
-        errorCode: exists(found, one) ? nextError() : found === null ? error : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+      partitions: partitions.map((entry) => ({
+        partitionIndex: entry.partitionIndex,
+        errorCode: exists(found, entry) ? nextError() : found === null ? error : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
       })),
     }))
   }

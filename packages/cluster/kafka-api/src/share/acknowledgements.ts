@@ -94,7 +94,7 @@ export class Acknowledgements {
 }
 
 export function hasAcknowledgements(topics: RequestedTopics): boolean {
-  return topics.some(({ partitions }) => partitions.some((one) => one.acknowledgementBatches.length > 0))
+  return topics.some(({ partitions }) => partitions.some((partition) => partition.acknowledgementBatches.length > 0))
 }
 
 function toOutcome(errorCode: ErrorCode): Outcome {

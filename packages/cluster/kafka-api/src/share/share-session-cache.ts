@@ -135,8 +135,8 @@ export class ShareSessionCache {
   private hasCapacity(session: ShareSession, added: number): boolean {
     if (added === 0 || session.size + added <= GUARANTEED_PARTITIONS) return true
     let shared = 0
-    for (const one of this.sessions.values())
-      shared += Math.max(0, one.size + (one === session ? added : 0) - GUARANTEED_PARTITIONS)
+    for (const cached of this.sessions.values())
+      shared += Math.max(0, cached.size + (cached === session ? added : 0) - GUARANTEED_PARTITIONS)
     return shared <= SHARED_PARTITIONS
   }
 }

@@ -18,7 +18,7 @@ describe('Produce', () => {
       const sent = batch(['a', 'b'])
       expect(produce(client, sent, { version })).toMatchObject({ errorCode: 0, baseOffset: 0, logAppendTimeMs: -1 })
       expect(produce(client, batch(['c']), { version })).toMatchObject({ errorCode: 0, baseOffset: 2 })
-      expect(replica?.batches.map((one) => recordCount(one, 0))).toEqual([2, 1])
+      expect(replica?.batches.map((stored) => recordCount(stored, 0))).toEqual([2, 1])
       // Only base offset and leader epoch were changed.
       expect(Buffer.from(replica?.batches[0] as Uint8Array).subarray(16)).toEqual(Buffer.from(sent).subarray(16))
     },
@@ -261,7 +261,7 @@ describe('Produce', () => {
     }
     go()
     expect(confirmed).toHaveLength(64)
-    for (const one of confirmed.slice()) one()
+    for (const confirm of confirmed.slice()) confirm()
     go()
     expect(confirmed).toHaveLength(128)
     expect(client.end.receivedBytes).toBe(0)

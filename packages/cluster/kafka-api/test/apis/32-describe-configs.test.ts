@@ -30,7 +30,7 @@ function ask(
   return answer.results[0] as Result
 }
 
-const entry = (result: Result, name: string) => result.configs.find((one) => one.name === name)
+const entry = (result: Result, name: string) => result.configs.find((config) => config.name === name)
 
 describe('DescribeConfigs', () => {
   test.each([1, 2, 3, 4])('of a topic returns every known setting in version %i', (version) => {

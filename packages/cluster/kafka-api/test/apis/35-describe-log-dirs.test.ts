@@ -36,7 +36,7 @@ describe('DescribeLogDirs', () => {
     const cordoned = () =>
       client.ask(DescribeLogDirsApi, 5, { topics: null }).results.map(({ isCordoned }) => isCordoned)
     expect(cordoned()).toEqual([false, false])
-    const directories = broker.replicas.directories().map((one, at) => ({ ...one, isCordoned: at === 0 }))
+    const directories = broker.replicas.directories().map((directory, at) => ({ ...directory, isCordoned: at === 0 }))
     broker.replicas.directories = () => directories
     expect(cordoned()).toEqual([true, false])
   })

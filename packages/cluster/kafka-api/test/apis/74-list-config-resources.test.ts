@@ -10,7 +10,7 @@ function listed(version: number, resourceTypes: readonly number[]) {
   broker.image.set({ kind: 'topic', name: 't' }, 'retention.ms', '5')
   broker.image.set({ kind: 'group', name: 'g' }, 'consumer.session.timeout.ms', '50000')
   const { errorCode, configResources } = connect().ask(ListConfigResourcesApi, version, { resourceTypes })
-  return [errorCode, ...configResources.map((one) => `${one.resourceType} ${one.resourceName}`)]
+  return [errorCode, ...configResources.map((resource) => `${resource.resourceType} ${resource.resourceName}`)]
 }
 
 test('ListConfigResources returns topics, live brokers, and groups with settings', () => {

@@ -44,7 +44,7 @@ function askFor(client: TestClient, names: readonly string[] | null): void {
 
 function leaders(answer: unknown): unknown[] {
   const { topics } = (answer as { value: MetadataResponse }).value
-  return topics.map(({ partitions }) => partitions[0]).map((one) => ({ ...one }))
+  return topics.map(({ partitions }) => partitions[0]).map((partition) => ({ ...partition }))
 }
 
 describe('Metadata of a topic whose leader may have died', () => {

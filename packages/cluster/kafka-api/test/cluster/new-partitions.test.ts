@@ -37,8 +37,8 @@ describe('while a leader creates its log', () => {
     client.send(ListOffsetsApi, 4, { replicaId: -1, isolationLevel: 0, topics, timeoutMs: 0 })
     other.send(DeleteRecordsApi, 2, { topics, timeoutMs: 1000 })
     created()
-    for (const one of [client, other])
-      expect(one.receive()).toMatchObject([{ value: { topics: [{ partitions: [{ errorCode: ErrorCode.NONE }] }] } }])
+    for (const sender of [client, other])
+      expect(sender.receive()).toMatchObject([{ value: { topics: [{ partitions: [{ errorCode: ErrorCode.NONE }] }] } }])
   })
 
   test('the records of a producer that disconnects with acks=0 are kept', () => {

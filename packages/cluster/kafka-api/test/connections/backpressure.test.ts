@@ -15,7 +15,7 @@ const SMALL_BUDGET = { properties: { 'queued.max.request.bytes': '200000' } }
 function node(options: HarnessOptions = {}) {
   const of = groupHarness(options)
   const replica = of.broker.replicas.find('t', 0) as FakeReplica
-  const written = (): number[] => replica.batches.map((one) => maxTimestamp(one, 0) - NOW)
+  const written = (): number[] => replica.batches.map((stored) => maxTimestamp(stored, 0) - NOW)
   return { ...of, replica, written, budget: (of.listener as ServingListener).requestBudget }
 }
 
@@ -157,7 +157,7 @@ describe('large requests are read without delay while others wait', () => {
     const of = node(SMALL_BUDGET)
     of.replica.hasNoFollowers = false
     const waiting = Array.from({ length: 4 }, () => of.connect())
-    for (const one of waiting) sendInPieces(one, frameOf(one))
+    for (const sender of waiting) sendInPieces(sender, frameOf(sender))
     pass(of, waiting, 5000)
     expect(waiting.map(({ end }) => [end.undelivered, end.closedByServer])).toEqual(waiting.map(() => [0, false]))
     expect(of.budget.used).toBe(0)

@@ -54,7 +54,7 @@ class Client {
   /** Returns the ids of the requests of this kind that the node has fully received. */
   arrived(kind: 'produce' | 'join'): number[] {
     const arrivedBytes = this.chunkEnds.at(-1 - this.end.undelivered) as number
-    return this.sent.filter((one) => one.kind === kind && one.end <= arrivedBytes).map(({ id }) => id)
+    return this.sent.filter((request) => request.kind === kind && request.end <= arrivedBytes).map(({ id }) => id)
   }
 
   act(): void {
@@ -135,7 +135,7 @@ function runWithHolds({ world }: GroupHarness, draw: Draw, clients: readonly Cli
       askedAt = step
     }
     world.time.pass(STEP_MS)
-    for (const one of [...clients, bystander]) one.step()
+    for (const participant of [...clients, bystander]) participant.step()
     if (step - askedAt > BYSTANDER_STEPS) throw new Error(`the request of step ${askedAt} waits for other clients`)
   }
 }
@@ -145,7 +145,7 @@ function emptiesBudget({ world, listener }: GroupHarness, clients: readonly Clie
   for (let step = 0; step < FAULTY_STEPS; step++) {
     world.time.pass(STEP_MS)
     if ((listener as ServingListener).requestBudget.used === 0) return true
-    for (const one of clients) one.step()
+    for (const client of clients) client.step()
   }
   return false
 }
@@ -164,7 +164,7 @@ function runHealed({ world, groups, listener }: GroupHarness, clients: readonly 
       if (end.stalled && !hasLeft) end.drain()
     }
     world.time.pass(STEP_MS)
-    for (const one of clients) one.step()
+    for (const client of clients) client.step()
     if (
       clients.every(({ isServed }) => isServed) &&
       requestBudget.used + requestBudget.waitingBytes === 0 &&
@@ -193,9 +193,9 @@ test.each(SEEDS)(
 
     for (const client of [...clients, bystander]) {
       const { topic, batches } = client.replica
-      const written = batches.map((one) => maxTimestamp(one, 0) - NOW)
+      const written = batches.map((stored) => maxTimestamp(stored, 0) - NOW)
       expect({ topic, written }).toEqual({ topic, written: client.arrived('produce') })
-      const members = joined.filter((one) => one.startsWith(`${topic}/`))
+      const members = joined.filter((memberId) => memberId.startsWith(`${topic}/`))
       expect(members).toEqual(client.arrived('join').map((id) => `${topic}/${id}`))
       expect({ topic, isServed: client.isServed }).toEqual({ topic, isServed: true })
     }

@@ -59,7 +59,7 @@ describe('the buffer pool', () => {
     const { time, pool: buffers } = pool(8)
     const use = (count: number): void => {
       const out = Array.from({ length: count }, () => buffers.borrow() as Uint8Array)
-      for (const one of out) buffers.release(one)
+      for (const buffer of out) buffers.release(buffer)
     }
     use(8)
     for (let second = 0; second < 25; second++) {

@@ -12,12 +12,12 @@ type Content = readonly (number | string)[]
 const LARGE = 'x'.repeat(5000)
 
 function add(replica: FakeReplica, content: Content): void {
-  for (const one of content) {
+  for (const item of content) {
     const base = replica.endOffset
-    if (typeof one === 'number')
-      replica.batches.push(encodeGap({ baseOffset: base, lastOffset: base + one - 1, leaderEpoch: 5 }))
+    if (typeof item === 'number')
+      replica.batches.push(encodeGap({ baseOffset: base, lastOffset: base + item - 1, leaderEpoch: 5 }))
     else {
-      const record = batch([one])
+      const record = batch([item])
       setBaseOffset(record, 0, base)
       replica.batches.push(record)
     }
@@ -41,10 +41,10 @@ function batchesOf(answer: FetchResponse): number[][][] {
     .flatMap(({ partitions }) => partitions)
     .map(({ records, errorCode }) => {
       expect(errorCode).toBe(0)
-      return splitBatches(records ?? new Uint8Array(0)).map((one) => [
-        baseOffset(one, 0),
-        nextOffset(one, 0),
-        recordCount(one, 0),
+      return splitBatches(records ?? new Uint8Array(0)).map((stored) => [
+        baseOffset(stored, 0),
+        nextOffset(stored, 0),
+        recordCount(stored, 0),
       ])
     })
 }

@@ -60,19 +60,19 @@ describe('the encoded Fetch response', () => {
           leaders: new Map(hasLeaderHints ? [[failed, leader]] : []),
           endpoints: hasLeaderHints ? endpoints : [],
         })
-        const declared = (one: FetchedPartition, content: Uint8Array): PartitionResponse => ({
-          partitionIndex: one.index,
-          errorCode: one.error,
-          highWatermark: one.highWatermark,
-          lastStableOffset: one.lastStableOffset,
-          logStartOffset: one.logStart,
-          divergingEpoch: one.diverging ?? { epoch: -1, endOffset: -1 },
-          currentLeader: hasLeaderHints && one === failed ? leader : { leaderId: -1, leaderEpoch: -1 },
+        const declared = (fetched: FetchedPartition, content: Uint8Array): PartitionResponse => ({
+          partitionIndex: fetched.index,
+          errorCode: fetched.error,
+          highWatermark: fetched.highWatermark,
+          lastStableOffset: fetched.lastStableOffset,
+          logStartOffset: fetched.logStart,
+          divergingEpoch: fetched.diverging ?? { epoch: -1, endOffset: -1 },
+          currentLeader: hasLeaderHints && fetched === failed ? leader : { leaderId: -1, leaderEpoch: -1 },
           snapshotId: { endOffset: -1, epoch: -1 },
           abortedTransactions: readCommitted
-            ? one.aborted.map(({ producerId, firstOffset }) => ({ producerId, firstOffset }))
+            ? fetched.aborted.map(({ producerId, firstOffset }) => ({ producerId, firstOffset }))
             : null,
-          preferredReadReplica: one.preferredReplica,
+          preferredReadReplica: fetched.preferredReplica,
           records: content,
         })
         const expected = encodeResponse(FetchApi, version, -7, {

@@ -15,9 +15,14 @@ type PartitionSummary = [place: string, error: number, highWatermark: number, by
 /** The partitions of a response, in its order. */
 function summary({ responses }: FetchResponse): PartitionSummary[] {
   return responses.flatMap(({ topic, topicId, partitions }) =>
-    partitions.map((one): PartitionSummary => {
+    partitions.map((partition): PartitionSummary => {
       const name = topic === '' ? topicId : topic
-      return [`${name}/${one.partitionIndex}`, one.errorCode, one.highWatermark, one.records?.length ?? 0]
+      return [
+        `${name}/${partition.partitionIndex}`,
+        partition.errorCode,
+        partition.highWatermark,
+        partition.records?.length ?? 0,
+      ]
     }),
   )
 }
@@ -352,7 +357,7 @@ test('the state that a client knows from its session always equals that of full 
           changed = [...changed.filter(({ partition }) => partition !== at), position(positions, at)]
         world.time.turn()
         const answer = reader.ask(
-          reader.epoch === 0 ? [...positions.keys()].map((one) => position(positions, one)) : changed,
+          reader.epoch === 0 ? [...positions.keys()].map((partitionId) => position(positions, partitionId)) : changed,
           {
             forgotten,
             maxBytes,
@@ -360,8 +365,8 @@ test('the state that a client knows from its session always equals that of full 
         )
         expect(answer.errorCode).toBe(0)
         changed = []
-        for (const one of answer.responses.flatMap(({ partitions }) => partitions)) {
-          const { partitionIndex: index, errorCode: error, highWatermark, logStartOffset: logStart, records } = one
+        for (const result of answer.responses.flatMap(({ partitions }) => partitions)) {
+          const { partitionIndex: index, errorCode: error, highWatermark, logStartOffset: logStart, records } = result
           view.set(`${index}`, { error, highWatermark, logStart })
           const sent = Buffer.from(records ?? [])
           const log = Buffer.concat((replicas[index] as FakeReplica).batches.slice(positions.get(index)))
@@ -375,16 +380,16 @@ test('the state that a client knows from its session always equals that of full 
           FetchApi,
           12,
           fetchRequest(
-            [...positions.keys()].map((one) => position(positions, one)),
+            [...positions.keys()].map((partitionId) => position(positions, partitionId)),
             { maxWaitMs: 0 },
           ),
         )
-        for (const one of full.responses.flatMap(({ partitions }) => partitions)) {
-          const seen = view.get(`${one.partitionIndex}`)
-          expect(seen, `partition ${one.partitionIndex}`).toEqual({
-            error: one.errorCode,
-            highWatermark: one.highWatermark,
-            logStart: one.logStartOffset,
+        for (const result of full.responses.flatMap(({ partitions }) => partitions)) {
+          const seen = view.get(`${result.partitionIndex}`)
+          expect(seen, `partition ${result.partitionIndex}`).toEqual({
+            error: result.errorCode,
+            highWatermark: result.highWatermark,
+            logStart: result.logStartOffset,
           })
         }
       }

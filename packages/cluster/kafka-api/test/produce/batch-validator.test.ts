@@ -304,7 +304,7 @@ test("a batch awaiting recompression keeps its records while another client's ba
   const values = ['a', 'b'].map((letter) => [letter.repeat(10_000)])
   for (const value of values) of.connect().send(ProduceApi, 9, produceRequest('t', batch(value, { codec: 'lz4' })))
   of.world.time.pass(50)
-  const letters = replica?.batches.map((one) => inflate('gzip', recordsSection(one, 0), 20_000)[5000])
+  const letters = replica?.batches.map((stored) => inflate('gzip', recordsSection(stored, 0), 20_000)[5000])
   expect(new Set(letters)).toEqual(new Set(Buffer.from('ab')))
 })
 
@@ -320,7 +320,7 @@ test('a large batch is recompressed on another thread, and the batches of later 
   of.world.time.pass(50)
   const answers = client.receive().map(({ value }) => producedPartition(value as ProduceResponse).errorCode)
   expect(answers).toEqual([ErrorCode.NONE, ErrorCode.NONE])
-  expect(replica?.batches.map((one) => [codec(one, 0), recordCount(one, 0)])).toEqual([
+  expect(replica?.batches.map((stored) => [codec(stored, 0), recordCount(stored, 0)])).toEqual([
     ['gzip', 5_000],
     ['gzip', 1],
   ])

@@ -91,7 +91,7 @@ describe('the connections of a node', () => {
   it('wait for their turn when they come too fast, and are refused when that would take long', () => {
     const { world, quotas: all } = quotas({ 'max.connection.creation.rate': '10' })
     const waits = Array.from({ length: 130 }, () => all.admit('CLIENTS', 'a'))
-    const delays = waits.flatMap((one) => ('waitMs' in one ? [one.waitMs] : []))
+    const delays = waits.flatMap((admission) => ('waitMs' in admission ? [admission.waitMs] : []))
     // A hundred connections in ten seconds are admitted at once, and ten more wait for up to a second.
     expect(delays.filter((ms) => ms === 0)).toHaveLength(100)
     expect(delays).toHaveLength(110)

@@ -50,7 +50,7 @@ function node(): Harness {
 
 function run(of: Harness, consumers: readonly Consumer[], everyStep = (): void => {}): number {
   for (let seconds = 0.5; seconds <= SECONDS; seconds += 0.5) {
-    for (const one of consumers) one.step(seconds)
+    for (const consumer of consumers) consumer.step(seconds)
     everyStep()
     of.world.time.pass(500)
   }
@@ -122,7 +122,7 @@ describe('a consumer at its quota gets records of all partitions with a backlog'
         if (at >= 10 && (partitions[0]?.records?.length ?? 0) > 0) topics.push(topic)
       if (response.throttleTimeMs > 0) of.world.time.pass(response.throttleTimeMs + 10)
     }
-    return TOPICS.map((topic) => topics.filter((one) => one === topic).length)
+    return TOPICS.map((topic) => topics.filter((name) => name === topic).length)
   }
 
   it('in a session', () => {

@@ -96,7 +96,7 @@ class Step {
   /** Returns a reason to wait if any broker runs an older release, which would not throttle the moves as a leader. */
   private upgradeProblem(): string | null {
     const older = [...this.state.brokers.values()].filter(
-      (one) => !one.fenced && !supports(one.protocolVersion, 'balancer'),
+      (broker) => !broker.fenced && !supports(broker.protocolVersion, 'balancer'),
     )
     return older.length === 0 ? null : `${brokersText(older)} not upgraded yet`
   }
@@ -232,7 +232,7 @@ class Step {
     const { wallMs: atMs, controller } = this.request
     if (changes.length === 0) return []
     const [writer] = [...this.state.brokers.values()]
-      .filter((one) => isActive(one) && supports(one.protocolVersion, 'balancer'))
+      .filter((broker) => isActive(broker) && supports(broker.protocolVersion, 'balancer'))
       .toSorted((a, b) => a.id - b.id)
     if (writer === undefined) return []
     return auditRecords(this.state, { atMs, controller, writer: { id: writer.id, epoch: writer.epoch }, changes })

@@ -36,7 +36,7 @@ export class BrokerWatch {
     const { state, seen } = deps
     this.deps = deps
     const brokers = [...state.brokers.values()]
-    this.down = brokers.filter((one) => !isActive(one) && state.replicas.replicasOn(one.id) > 0)
+    this.down = brokers.filter((broker) => !isActive(broker) && state.replicas.replicasOn(broker.id) > 0)
     this.outage = this.outageAmong(brokers)
     for (const broker of brokers) this.observe(broker)
     this.hasChanged =
@@ -95,8 +95,8 @@ export class BrokerWatch {
 
   private outageAmong(brokers: readonly BrokerImage[]): string | null {
     const { maxDownBrokers } = this.deps.settings
-    for (const [rack, down] of Map.groupBy(this.down, (one) => one.rack))
-      if (rack !== null && down.length > 1 && !brokers.some((one) => one.rack === rack && isActive(one)))
+    for (const [rack, down] of Map.groupBy(this.down, (broker) => broker.rack))
+      if (rack !== null && down.length > 1 && !brokers.some((broker) => broker.rack === rack && isActive(broker)))
         return `rack ${rack} is down`
     if (this.down.length <= maxDownBrokers) return null
     return `${brokersText(this.down)} down, more than auto.balance.max.down.brokers=${maxDownBrokers}`

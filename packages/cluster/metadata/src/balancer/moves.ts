@@ -86,7 +86,7 @@ export class Moves {
         const isBehind = addingReplicas.includes(id) && !isr.includes(id) && !elr.includes(id)
         return isBehind ? (reasonOf(partition.topic) ?? this.targetProblem(partition, id)) : null
       })
-      const problem = problems.find((one) => one !== null)
+      const problem = problems.find((text) => text !== null)
       if (problem === undefined) continue
       const to = move.to.map((id, at) => (problems[at] === null ? id : (move.from[at] as number)))
       this.change(partition, { to, reason: `the move was cancelled: ${problem}` })

@@ -166,7 +166,9 @@ export function auditRecords(image: Tables, note: BalancerAuditEntry): readonly 
   const numbers = [...image.table('balancerAudit').keys()].map(Number)
   const next = Math.max(0, ...numbers) + 1
   return [
-    ...numbers.filter((one) => one <= next - KEPT_NOTES).map((one) => rowRecord('balancerAudit', String(one), null)),
+    ...numbers
+      .filter((sequence) => sequence <= next - KEPT_NOTES)
+      .map((sequence) => rowRecord('balancerAudit', String(sequence), null)),
     rowRecord('balancerAudit', String(next), note),
   ]
 }

@@ -100,7 +100,10 @@ function checkRegistration({ state }: MachineContext, request: RegisterBroker, o
   const { offlineDirectories = [], offlinePaths = [] } = request
   if (endpoints.length > 100 || directories.length + offlineDirectories.length > 1000)
     reject('a broker can have at most 100 endpoints and 1000 log directories')
-  const texts = [request.rack ?? '', ...endpoints.flatMap((one) => [one.name, one.host, one.securityProtocol])]
+  const texts = [
+    request.rack ?? '',
+    ...endpoints.flatMap((endpoint) => [endpoint.name, endpoint.host, endpoint.securityProtocol]),
+  ]
   if (texts.some((text) => text.length > 1000))
     reject('the rack or a part of an endpoint is longer than 1000 characters')
   if (!offlineDirectories.every(isUuid) || offlinePaths.some((path) => path.length > 5000))
@@ -197,7 +200,7 @@ export function* heartbeat(
     return { records: [], response: { error, fenced: true, shuttingDown: false, handedOver: 0 } }
   const next = stateAfter(broker, request)
   const { fenced, shuttingDown, fullDirectories } = next
-  const hasNewFullDirectory = fullDirectories.some((one) => !broker.fullDirectories.includes(one))
+  const hasNewFullDirectory = fullDirectories.some((directory) => !broker.fullDirectories.includes(directory))
   let handedOver = 0
   const count = (partition: PartitionImage, { name, value }: MetadataRecord): void => {
     if (name === 'partitionChange' && partition.leader === broker.id && value.leader !== broker.id) handedOver++
@@ -229,8 +232,8 @@ export function epochError(broker: BrokerImage | undefined, brokerEpoch: number)
 
 function stateAfter(broker: BrokerImage, request: RequestOf<'heartbeat'>): BrokerImage {
   const { offlineDirectories } = request
-  const directories = broker.directories.some((one) => offlineDirectories.includes(one))
-    ? broker.directories.filter((one) => !offlineDirectories.includes(one))
+  const directories = broker.directories.some((directory) => offlineDirectories.includes(directory))
+    ? broker.directories.filter((directory) => !offlineDirectories.includes(directory))
     : broker.directories
   const offline = withOffline(broker.offlineDirectories, request)
   const shuttingDown = broker.shuttingDown || request.wantShutdown
@@ -248,8 +251,8 @@ function findFullDirectories(
   { directories, fullDirectories }: BrokerImage,
   reported: readonly Uuid[],
 ): readonly Uuid[] {
-  const full = directories.filter((one) => reported.includes(one))
-  const same = full.length === fullDirectories.length && full.every((one) => fullDirectories.includes(one))
+  const full = directories.filter((directory) => reported.includes(directory))
+  const same = full.length === fullDirectories.length && full.every((directory) => fullDirectories.includes(directory))
   return same ? fullDirectories : full
 }
 
@@ -311,7 +314,8 @@ export function* fenceBroker(context: MachineContext, request: RequestOf<'fenceB
 /** Takes brokers that were found dead together out of leaderships and ISRs. */
 export function* fenceBrokers(context: MachineContext, { brokers }: RequestOf<'fenceBrokers'>): SplitDecision<Outcome> {
   const dead = [...context.state.brokers.values()].filter(
-    ({ id, epoch, fenced }) => !fenced && brokers.some((one) => one.brokerId === id && one.brokerEpoch === epoch),
+    ({ id, epoch, fenced }) =>
+      !fenced && brokers.some((reported) => reported.brokerId === id && reported.brokerEpoch === epoch),
   )
   const fenced = (broker: BrokerImage): BrokerImage => ({ ...broker, fenced: true })
   const changes = yield* removeFromIsrs(context, dead.map(fenced))

@@ -29,6 +29,6 @@ export function withOffline(
 ): readonly OfflineDirectory[] {
   const more = offlineDirectories
     .map((directoryId, at): OfflineDirectory => ({ directoryId, path: offlinePaths[at] ?? '' }))
-    .filter((one) => !known.some(({ directoryId, path }) => directoryId === one.directoryId && path === one.path))
+    .filter((entry) => !known.some(({ directoryId, path }) => directoryId === entry.directoryId && path === entry.path))
   return more.length === 0 ? known : [...known, ...more]
 }

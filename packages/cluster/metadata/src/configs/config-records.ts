@@ -49,6 +49,9 @@ function* affectedPartitions(
   resources: readonly ConfigResource[],
   kind: 'withElr' | 'leaderless',
 ): Iterable<PartitionImage> {
-  if (resources.some((one) => one.kind === 'broker' && one.name === '')) yield* state.partitionsByCondition(kind)
-  else for (const one of resources) if (one.kind === 'topic') yield* state.topicByName(one.name)?.partitions ?? []
+  if (resources.some((resource) => resource.kind === 'broker' && resource.name === ''))
+    yield* state.partitionsByCondition(kind)
+  else
+    for (const resource of resources)
+      if (resource.kind === 'topic') yield* state.topicByName(resource.name)?.partitions ?? []
 }

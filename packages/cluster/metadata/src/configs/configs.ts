@@ -253,7 +253,7 @@ function editList(
     )
   const old = parseList(settings.get(name) ?? inheritedValue(context, resource, key))
   const given = new Set(parseList(value))
-  const next = operation === 'append' ? new Set([...old, ...given]) : old.filter((one) => !given.has(one))
+  const next = operation === 'append' ? new Set([...old, ...given]) : old.filter((item) => !given.has(item))
   return [...next].join(',')
 }
 

@@ -56,7 +56,7 @@ function* encodeSections(
   recordsPerPart: number,
   level: number,
 ): IterableIterator<Uint8Array> {
-  const count = sections.reduce((sum, one) => sum + one.count, 0)
+  const count = sections.reduce((sum, part) => sum + part.count, 0)
   let part: MetadataRecord[] = []
   let isFirst = true
   const encode = (): Uint8Array => {

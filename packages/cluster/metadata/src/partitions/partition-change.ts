@@ -285,11 +285,11 @@ function withoutCleanLeader(
   candidates: Candidates,
 ): NextState {
   const { complete, alive, withSpace } = candidates
-  const directories = partition.directories.map((one, at) =>
-    requested.blank?.has(partition.replicas[at] as number) ? UNASSIGNED : one,
+  const directories = partition.directories.map((directory, at) =>
+    requested.blank?.has(partition.replicas[at] as number) ? UNASSIGNED : directory,
   )
   // If no replica ever had a record, nothing was committed.
-  const unwritten = directories.every((one) => one === UNASSIGNED)
+  const unwritten = directories.every((directory) => directory === UNASSIGNED)
   const untrusted = requested.untrusted ?? NONE
   const successor = requested.outdated?.successor
   const ledLast = partition.isr.length > 0 ? [partition.leader] : partition.lastKnownElr
@@ -300,7 +300,7 @@ function withoutCleanLeader(
   const last = complete.length === 0 ? lastKnown.find((broker) => alive(broker) && !untrusted.has(broker)) : undefined
   const forced = requested.election === 'unclean'
   const mayLose = forced || context.uncleanElection
-  const running = oldestFirst(partition).filter((one) => alive(one) && !untrusted.has(one))
+  const running = oldestFirst(partition).filter((broker) => alive(broker) && !untrusted.has(broker))
   const any = mayLose ? withSpace(running)[0] : undefined
   // Electing a stale copy does not discard the records that it lacks, as long as other replicas may have them. See
   // `replaceLeaders`.
@@ -321,8 +321,8 @@ function withoutCleanLeader(
     isr: [newLeader],
     elr: [],
     lastKnownElr: [],
-    directories: directories.map((one, at) =>
-      partition.replicas[at] === newLeader ? context.currentDirectory(newLeader, one) : one,
+    directories: directories.map((directory, at) =>
+      partition.replicas[at] === newLeader ? context.currentDirectory(newLeader, directory) : directory,
     ),
     leader: newLeader,
     fallback: unwritten ? null : isOlderCopy ? 'suspect' : 'unclean',
@@ -395,5 +395,5 @@ function currentDirectories(partition: PartitionImage, outcome: NextState, conte
 }
 
 function unlessSame<T>(next: readonly T[], old: readonly T[]): readonly T[] | null {
-  return next.length === old.length && next.every((one, at) => one === old[at]) ? null : next
+  return next.length === old.length && next.every((item, at) => item === old[at]) ? null : next
 }

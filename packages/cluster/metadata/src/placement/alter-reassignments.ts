@@ -104,8 +104,8 @@ export function* listReassignments(
   const response: PartitionImage[] = []
   const records = yield* splitter.each(
     topics === null ? state.partitionsByCondition('reassigning') : named(),
-    (one) => {
-      if (isReassigning(one)) response.push(one)
+    (candidate) => {
+      if (isReassigning(candidate)) response.push(candidate)
       return null
     },
   )

@@ -31,7 +31,7 @@ export class BrokerRanking {
   private readonly byId = new Map<number, Candidate>()
   private readonly leaders = new Heap<Candidate>(
     (a, b) => this.compareAsLeaders(a, b),
-    (one, index) => (one.leaderIndex = index),
+    (candidate, index) => (candidate.leaderIndex = index),
   )
   private readonly racks = new Heap<Rack>(
     (a, b) => this.compareAsFollowers(bestBroker(a), bestBroker(b)),
@@ -45,7 +45,7 @@ export class BrokerRanking {
     for (const inRack of Map.groupBy(brokers, ({ id, rack }) => rack ?? id).values()) {
       const followers = new Heap<Candidate>(
         (a, b) => this.compareAsFollowers(a, b),
-        (one, index) => (one.followerIndex = index),
+        (candidate, index) => (candidate.followerIndex = index),
       )
       const rack: Rack = { chosen: 0, brokers: followers, index: -1 }
       for (const broker of inRack) this.add(broker, rack)
@@ -55,7 +55,7 @@ export class BrokerRanking {
 
   /** Starts placing the next topic. `existing` lists the replicas of its existing partitions. */
   startTopic(existing: Iterable<readonly number[]>): void {
-    for (const one of this.used) this.setShare(one, { leaders: 0, replicas: 0 })
+    for (const candidate of this.used) this.setShare(candidate, { leaders: 0, replicas: 0 })
     const shares = new Map<Candidate, Share>()
     for (const replicas of existing)
       for (const id of replicas) {
@@ -88,7 +88,7 @@ export class BrokerRanking {
       one.rack.chosen++
       this.changed(one)
     }
-    for (const one of chosen) this.release(one)
+    for (const candidate of chosen) this.release(candidate)
     return chosen.map(({ id }) => id)
   }
 
@@ -111,10 +111,10 @@ export class BrokerRanking {
     this.byId.set(id, one)
   }
 
-  private setShare(one: Candidate, { leaders, replicas }: Share): void {
-    one.leaders = leaders
-    one.replicas = replicas
-    this.changed(one)
+  private setShare(candidate: Candidate, { leaders, replicas }: Share): void {
+    candidate.leaders = leaders
+    candidate.replicas = replicas
+    this.changed(candidate)
   }
 
   private changed({ leaderIndex, followerIndex, rack }: Candidate): void {
@@ -123,11 +123,11 @@ export class BrokerRanking {
     this.racks.update(rack.index)
   }
 
-  private release(one: Candidate): void {
-    one.isChosen = false
-    one.rack.chosen--
-    one.rack.brokers.siftUp(one.followerIndex)
-    this.racks.siftUp(one.rack.index)
+  private release(candidate: Candidate): void {
+    candidate.isChosen = false
+    candidate.rack.chosen--
+    candidate.rack.brokers.siftUp(candidate.followerIndex)
+    this.racks.siftUp(candidate.rack.index)
   }
 
   private compareAsLeaders(a: Candidate, b: Candidate): number {

@@ -25,7 +25,7 @@ export function removalRecords(
   if (users.length === 0) return []
   const removed = new Set(users)
   const known = [...image.table('removedUser').keys()]
-  const superUsers = new Set((properties.get('super.users') ?? '').split(';').map((one) => one.trim()))
+  const superUsers = new Set((properties.get('super.users') ?? '').split(';').map((name) => name.trim()))
   const others = [...known.filter((user) => !removed.has(user)), ...users].filter(
     (user) => !superUsers.has(`User:${user}`),
   )

@@ -111,12 +111,12 @@ function stepRecords(
   if (step === 'end' && current === null) return []
   if (current !== attempt) throw new Rejected(ErrorCode.POLICY_VIOLATION, 'a later restore has replaced this one')
   if (step === 'end') return [restoreAttemptRecord(null), clusterSourceRecord(null)]
-  const created = missing.filter((topic) => !keepsOwn(state, topic))
+  const created = missing.filter((topic) => !keepsLocalTopic(state, topic))
   return [...records, ...creationRecords(context, created)]
 }
 
 /** Whether to keep this cluster's own internal topic. It is replaced only if the restored topic has records. */
-function keepsOwn(image: ClusterImage, { name, records }: RestoredTopic): boolean {
+function keepsLocalTopic(image: ClusterImage, { name, records }: RestoredTopic): boolean {
   const hasRecords = clusterSource(image) !== null || records.some((record) => record.name === 'tierHead')
   return isInternalTopic(name) && image.topicByName(name) !== null && !hasRecords
 }

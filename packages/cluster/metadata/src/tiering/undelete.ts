@@ -37,7 +37,7 @@ export function deletionStep(
   if (step === 'close') return records
   if (row?.attempt !== attempt) throw refused('the topic was reopened before its restore point was complete')
   const deleted = [topic, ...deletedWith(topic.name).flatMap((name) => state.topicByName(name) ?? [])]
-  return [...records, ...deleted.flatMap((one) => removalRecords(state, one))]
+  return [...records, ...deleted.flatMap((removed) => removalRecords(state, removed))]
 }
 
 /** The records that accompany the creation of undeleted topics. */

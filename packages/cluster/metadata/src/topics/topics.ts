@@ -280,9 +280,9 @@ export function* deleteTopics(
         : { error: ErrorCode.INVALID_REQUEST, message: problem }
     if (outcome.error === ErrorCode.NONE && topic !== null) {
       const companions = deletedWith(topic.name).filter((name) => !named.has(name))
-      for (const one of [topic, ...companions.flatMap((name) => state.topicByName(name) ?? [])]) {
-        splitter.visited += one.partitions.length
-        records.push(...removalRecords(state, one))
+      for (const removed of [topic, ...companions.flatMap((name) => state.topicByName(name) ?? [])]) {
+        splitter.visited += removed.partitions.length
+        records.push(...removalRecords(state, removed))
       }
     }
     return { ...outcome, name: topic?.name ?? wanted.name, topicId: topic?.id ?? wanted.topicId }

@@ -61,13 +61,13 @@ class Scene {
     if (kind === 'toggle') this.enable(!this.isEnabled || draw.chance(50))
     if (kind === 'exclude') this.exclude(draw.pick(['', ...cluster.moving.map(({ topic }) => topic)]))
     if (kind === 'delay') cluster.set({ 'delay.ms': `${draw.pick([0, DELAY_MS, 2 * REPLACE_AFTER_MS])}` })
-    for (const one of cluster.all) cluster.catchUp(one, draw.subset(one.replicas, 30))
+    for (const entry of cluster.all) cluster.catchUp(entry, draw.subset(entry.replicas, 30))
   }
 
   /** Lets the balancer make a step, and checks each of its changes. */
   step(): number {
     const { cluster } = this
-    const before = new Map(cluster.all.map((one) => [nameOf(one), one]))
+    const before = new Map(cluster.all.map((entry) => [nameOf(entry), entry]))
     for (const name of this.manual)
       if (before.get(name)?.addingReplicas.length === 0 && before.get(name)?.removingReplicas.length === 0)
         this.manual.delete(name)
@@ -86,7 +86,7 @@ class Scene {
         this.expect(now.replicas).toEqual(expect.arrayContaining([...old.isr, ...old.elr]))
       if (!isCancellation(change.reason)) this.checkStart(old, now, down)
     }
-    const changed = cluster.all.filter((one) => one.partitionEpoch !== before.get(nameOf(one))?.partitionEpoch)
+    const changed = cluster.all.filter((entry) => entry.partitionEpoch !== before.get(nameOf(entry))?.partitionEpoch)
     this.expect(changed.map(nameOf).toSorted()).toEqual(changes.map(nameOf).toSorted())
     // Check the move limit only when a move starts. An idle move may resume without a free slot when its leader
     // returns.
@@ -94,7 +94,7 @@ class Scene {
       ({ from, to, reason }) => !isCancellation(reason) && to.some((id) => !from.includes(id)),
     )
     const copying = changed.filter(
-      (one) => this.isCopying(one) && !this.isCopying(before.get(nameOf(one)) as PartitionImage),
+      (entry) => this.isCopying(entry) && !this.isCopying(before.get(nameOf(entry)) as PartitionImage),
     )
     if (hasStarted && copying.length > 0) this.expect(this.ownCopies()).toBeLessThanOrEqual(this.maxMoves)
     this.checkGivenUp()
@@ -111,7 +111,7 @@ class Scene {
       cluster.configure('broker', `${id}`, { 'cordoned.log.dirs': null })
     }
     cluster.ask({ kind: 'electLeaders', election: 'unclean', partitions: null })
-    for (const one of cluster.all) cluster.catchUp(one)
+    for (const partition of cluster.all) cluster.catchUp(partition)
     this.enable(true)
     this.exclude('')
     cluster.set({ 'delay.ms': `${DELAY_MS}` })
@@ -137,12 +137,12 @@ class Scene {
       this.expect(steps).toBeLessThan(3_000)
       const isResting = this.step() === 0 && ['balanced', 'blocked'].includes(cluster.status.state)
       quiet = isResting ? quiet + 1 : 0
-      for (const one of cluster.all) cluster.catchUp(one)
+      for (const partition of cluster.all) cluster.catchUp(partition)
     }
     // Only a broker that is down may keep a move from completing.
-    const canEnd = (one: PartitionImage): boolean =>
-      one.leader !== -1 && targetReplicas(one).every((id) => this.isUp(id))
-    this.expect(cluster.all.filter((one) => isReassigning(one) && canEnd(one))).toEqual([])
+    const canEnd = (partition: PartitionImage): boolean =>
+      partition.leader !== -1 && targetReplicas(partition).every((id) => this.isUp(id))
+    this.expect(cluster.all.filter((partition) => isReassigning(partition) && canEnd(partition))).toEqual([])
   }
 
   /** Adds a broker, and returns while its first moves run. */
@@ -161,7 +161,7 @@ class Scene {
     this.expect(this.isEnabled).toBe(true)
     this.expect(now.topic).not.toBe(this.excluded)
     this.expect(down.length).toBeLessThanOrEqual(2)
-    for (const id of to.filter((one) => !from.includes(one)))
+    for (const id of to.filter((broker) => !from.includes(broker)))
       this.expect([this.isUp(id), isCordoned(image, id), image.brokers.get(id)?.fullDirectories]).toEqual([
         true,
         false,
@@ -176,7 +176,7 @@ class Scene {
 
   private ownCopies(): number {
     const { moves } = balancerState(this.cluster.committed)
-    return this.cluster.all.filter((one) => moves.has(moveKey(one)) && this.isCopying(one)).length
+    return this.cluster.all.filter((partition) => moves.has(moveKey(partition)) && this.isCopying(partition)).length
   }
 
   private isCopying({ leader, addingReplicas, isr }: PartitionImage): boolean {
@@ -192,7 +192,7 @@ class Scene {
       const behind = addingReplicas.filter((id) => !isr.includes(id) && !elr.includes(id))
       return leader !== -1 && behind.some((id) => !this.isEnabled || topic === this.excluded || lost.has(id))
     })
-    this.expect(futile.filter((one) => moves.has(moveKey(one))).map(nameOf)).toEqual([])
+    this.expect(futile.filter((partition) => moves.has(moveKey(partition))).map(nameOf)).toEqual([])
   }
 
   private downWithReplicas(): readonly number[] {
@@ -226,7 +226,7 @@ class Scene {
   private remove(name: string): void {
     const topic = this.cluster.image.topicByName(name)
     if (topic === null) return
-    for (const one of topic.partitions) this.manual.delete(nameOf(one))
+    for (const entry of topic.partitions) this.manual.delete(nameOf(entry))
     this.cluster.ask({ kind: 'deleteTopics', topics: [{ name: null, topicId: topic.id }] })
   }
 
@@ -244,19 +244,19 @@ function expectEven(scene: Scene, brokers: readonly number[]): void {
   const { cluster } = scene
   const { all } = cluster
   const replicas = new Map(brokers.map((id) => [id, cluster.replicasOn(id)]))
-  const leaders = new Map(brokers.map((id) => [id, all.filter((one) => one.replicas[0] === id).length]))
+  const leaders = new Map(brokers.map((id) => [id, all.filter((partition) => partition.replicas[0] === id).length]))
   const surplus = (counts: Map<number, number>, from: number, to: number): number =>
     (counts.get(from) ?? 0) - (counts.get(to) ?? 0)
-  const better = all.flatMap((one) =>
-    one.replicas.flatMap((from) =>
+  const better = all.flatMap((partition) =>
+    partition.replicas.flatMap((from) =>
       brokers
         .filter((to) => {
-          if (one.replicas.includes(to)) return from === one.replicas[0] && surplus(leaders, from, to) > 1
+          if (partition.replicas.includes(to)) return from === partition.replicas[0] && surplus(leaders, from, to) > 1
           const change =
-            scene.crowding(one.replicas.map((id) => (id === from ? to : id))) - scene.crowding(one.replicas)
+            scene.crowding(partition.replicas.map((id) => (id === from ? to : id))) - scene.crowding(partition.replicas)
           return change < 0 || (change === 0 && surplus(replicas, from, to) > 1)
         })
-        .map((to) => `${nameOf(one)} from ${from} to ${to}`),
+        .map((to) => `${nameOf(partition)} from ${from} to ${to}`),
     ),
   )
   expect(better).toEqual([])
@@ -286,6 +286,8 @@ test.each(SEEDS)('seed %i: the balancer keeps its rules under faults, and then e
         scene.crowding(replicas.map((id) => (id === lost ? to : id))) <= scene.crowding(replicas),
     )
   expect(
-    scene.cluster.all.filter((one) => targetReplicas(one).includes(lost) && canLeave(targetReplicas(one))),
+    scene.cluster.all.filter(
+      (partition) => targetReplicas(partition).includes(lost) && canLeave(targetReplicas(partition)),
+    ),
   ).toEqual([])
 })

@@ -118,10 +118,10 @@ test.each<[string, (cluster: BalancedCluster) => unknown]>([
   cause(cluster)
   cluster.wait(20)
   expect(cluster.made).toEqual(
-    [first, second].map((one) => ({
-      ...one,
-      from: one?.to,
-      to: one?.from,
+    [first, second].map((move) => ({
+      ...move,
+      from: move?.to,
+      to: move?.from,
       reason: `the move was cancelled: ${reason}`,
     })),
   )
@@ -168,7 +168,7 @@ test('a move that an operator has redirected belongs to the operator, and nothin
   expect(cluster.made).toHaveLength(2)
   cluster.set({ enable: 'false' })
   cluster.wait(1)
-  expect(cluster.moving.map((one) => one.partition)).toEqual([partition])
+  expect(cluster.moving.map((entry) => entry.partition)).toEqual([partition])
   expect(TABLE_NAMES.filter((name) => name.startsWith('balancer') && cluster.committed.table(name).size > 0)).toEqual([
     'balancerAudit',
   ])

@@ -108,7 +108,7 @@ describe('a broker whose disk is full', () => {
     full(cluster, 1, 1)
     const image = createImage()
     image.load(cluster.index, cluster.machine.snapshot())
-    for (const one of [image, cluster.committed]) expect(one.brokers.get(1)?.fullDirectories).toEqual([directory(1)])
+    for (const copy of [image, cluster.committed]) expect(copy.brokers.get(1)?.fullDirectories).toEqual([directory(1)])
     cluster.start(1)
     expect(cluster.image.brokers.get(1)?.fullDirectories).toEqual([])
   })

@@ -18,7 +18,7 @@ function started(...changes: readonly Partial<LogDirReport>[]) {
   cluster.register(1, { directories: IDS, disks: { logDirs } })
   cluster.heartbeat(1)
   const counts = () =>
-    IDS.map((id) => [...cluster.image.partitionsOf(1)].filter((one) => one.directories.includes(id)).length)
+    IDS.map((id) => [...cluster.image.partitionsOf(1)].filter((partition) => partition.directories.includes(id)).length)
   const create = (count: number): number[] => {
     for (let at = 0; at < count; at++) cluster.topic(`t${cluster.image.topics.size}`, [[1]])
     return counts()
@@ -71,7 +71,7 @@ test('a cordon that would have no effect is refused', () => {
 test('a small change of free space writes no record', () => {
   const { cluster, report } = started()
   const records = [9.5e8, 8e8].map((freeBytes) => {
-    cluster.ask({ ...report, logDirs: report.logDirs.map((one) => ({ ...one, freeBytes })) })
+    cluster.ask({ ...report, logDirs: report.logDirs.map((logDir) => ({ ...logDir, freeBytes })) })
     return cluster.records.length
   })
   expect(records).toEqual([0, 2])

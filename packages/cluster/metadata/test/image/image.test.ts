@@ -158,7 +158,8 @@ describe('an image', () => {
     const cluster = new Harness().start(1, 2)
     cluster.topic('a', [[1], [2]])
     cluster.topic('b', [[2, 1]])
-    const names = (): string[] => [...cluster.committed.partitionsOf(1)].map((one) => `${one.topic}-${one.partition}`)
+    const names = (): string[] =>
+      [...cluster.committed.partitionsOf(1)].map((entry) => `${entry.topic}-${entry.partition}`)
     expect(names()).toEqual(['a-0', 'b-0'])
     cluster.ask({ kind: 'deleteTopics', topics: [{ name: 'a', topicId: ZERO_UUID }] })
     expect(names()).toEqual(['b-0'])

@@ -36,11 +36,13 @@ class Run {
 
   /** Applies one entry, and checks the changes that the image reports. */
   step(): void {
-    const before = new Map(changedPartitions(this.model).map((one) => [nameOf(one), one]))
+    const before = new Map(changedPartitions(this.model).map((entry) => [nameOf(entry), entry]))
     const records = Array.from({ length: 1 + this.random.below(3) }, () => this.action()).flat()
     const changes = this.image.apply(this.image.index + 1, encodeBatch(records))
-    const changed = changedPartitions(this.model).filter((one) => before.get(nameOf(one)) !== one)
-    const reported = changes.partitions.map((one) => this.image.partition(one.topicId, one.partition) as PartitionImage)
+    const changed = changedPartitions(this.model).filter((entry) => before.get(nameOf(entry)) !== entry)
+    const reported = changes.partitions.map(
+      (entry) => this.image.partition(entry.topicId, entry.partition) as PartitionImage,
+    )
     deepStrictEqual(reported.map(text).sort(), changed.map(text).sort())
   }
 
@@ -52,13 +54,13 @@ class Run {
     if (kind === 1)
       return [configRecord({ kind: 'topic', name: topic.name }, 'retention.ms', `${this.random.below(9)}`)]
     if (kind > 3) return this.change(topic)
-    this.model = this.model.filter((one) => one !== topic)
+    this.model = this.model.filter((other) => other !== topic)
     return [{ name: 'removeTopic', value: { topicId: topic.id } }]
   }
 
   private create(): MetadataRecord[] {
     const free = Array.from({ length: 99 }, (_, at) => `t.${at}`)
-    const name = free.find((one) => !this.model.some((topic) => topic.name === one)) as string
+    const name = free.find((candidate) => !this.model.some((topic) => topic.name === candidate)) as string
     const topic = { id: randomUuid(this.random), name, partitions: [] }
     this.model = [...this.model, topic]
     return [{ name: 'topic', value: { topicId: topic.id, name } }, ...this.grow(topic)]
@@ -113,7 +115,7 @@ class Run {
   }
 
   private replace(topic: TopicImage, partitions: readonly PartitionImage[]): void {
-    this.model = this.model.map((one) => (one === topic ? { ...topic, partitions } : one))
+    this.model = this.model.map((other) => (other === topic ? { ...topic, partitions } : other))
   }
 
   private pick<T>(items: readonly T[]): T {
@@ -161,7 +163,7 @@ function expectImage(image: ImageState, model: Model): void {
     expectSet(image.partitionsByCondition(condition as PartitionCondition), holds)
   for (const id of BROKERS) {
     expectSet(image.partitionsOf(id), ({ replicas }) => replicas.includes(id))
-    expectSet(image.displacedFrom(id), (one) => CONDITIONS.displaced(one) && one.replicas[0] === id)
+    expectSet(image.displacedFrom(id), (entry) => CONDITIONS.displaced(entry) && entry.replicas[0] === id)
     expect(image.replicas.preferredOn(id)).toBe(all.filter(({ replicas }) => replicas[0] === id).length)
   }
 }
@@ -226,7 +228,9 @@ test.each(SEEDS)(
     for (let step = 0; step < 200; step++) {
       if (step % 5 === 0) run.step()
       for (const { id } of run.model) if (!created.includes(id)) created.push(id)
-      const due = changedPartitions(run.model).find((one) => one.replicas.includes(1) && describeLocation(one) > last)
+      const due = changedPartitions(run.model).find(
+        (entry) => entry.replicas.includes(1) && describeLocation(entry) > last,
+      )
       if (due === undefined) continue
       expect(cursor.next().value).toEqual(due)
       const [found] = run.image.partitionsOf(1).from(due.topicId, due.partition)

@@ -172,9 +172,9 @@ describe('a new incarnation', () => {
       Array.from({ length: 6 }, () => [2, 1]),
     )
     cluster.register(1, { directories: [directory(1, 1), directory(1, 2)] })
-    const used = cluster.image.topicByName('t')?.partitions.map((one) => one.directories[1])
-    expect(used?.filter((one) => one === directory(1, 1)).length).toBe(3)
-    expect(used?.filter((one) => one === directory(1, 2)).length).toBe(3)
+    const used = cluster.image.topicByName('t')?.partitions.map((entry) => entry.directories[1])
+    expect(used?.filter((id) => id === directory(1, 1)).length).toBe(3)
+    expect(used?.filter((id) => id === directory(1, 2)).length).toBe(3)
   })
 
   test('does not lead with a damaged replica, not even as the last known leader', () => {
@@ -669,9 +669,9 @@ describe('balancing', () => {
     cluster.fence(1)
     cluster.heartbeat(1)
     cluster.propose('t', [2, 3, 1])
-    for (const one of cluster.image.topicByName('many')?.partitions ?? []) {
+    for (const entry of cluster.image.topicByName('many')?.partitions ?? []) {
       const isr = [2, 1].map((brokerId) => ({ brokerId, brokerEpoch: cluster.epoch(brokerId) }))
-      const { topicId, partition, leaderEpoch, partitionEpoch } = one
+      const { topicId, partition, leaderEpoch, partitionEpoch } = entry
       const items = [{ topicId, partition, requestId: 1, leaderEpoch, partitionEpoch, isr }]
       cluster.ask({ kind: 'alterPartitions', brokerId: 2, brokerEpoch: cluster.epoch(2), items })
     }

@@ -9,9 +9,9 @@ function brokersIn(racks: number, count: number): RankedBroker[] {
 }
 
 const leading = (lists: readonly (readonly number[])[], id: number): number =>
-  lists.filter((one) => one[0] === id).length
+  lists.filter((list) => list[0] === id).length
 const holding = (lists: readonly (readonly number[])[], id: number): number =>
-  lists.filter((one) => one.includes(id)).length
+  lists.filter((list) => list.includes(id)).length
 const inOrder = (a: readonly number[], b: readonly number[]): number =>
   a.map((value, at) => value - (b[at] as number)).find((difference) => difference !== 0) ?? 0
 

@@ -375,19 +375,19 @@ describe('a reassignment with random events', () => {
        * can.
        */
       let holders = new Set([1, 2, 3])
-      for (const one of steps) {
+      for (const action of steps) {
         const before = cluster.partition('t')
         let joined: readonly number[] = []
-        if (one.do === 'move') cluster.reassign('t', one.to)
-        else if (one.do === 'cancel') cluster.reassign('t', null)
-        else if (one.do === 'fence') cluster.fence(one.who)
-        else if (one.do === 'back') cluster.heartbeat(one.who)
-        else if (one.do === 'restart') cluster.register(one.who)
-        else if (one.do === 'isr') {
-          const isr = before.replicas.filter((id) => id === before.leader || one.of.includes(id))
+        if (action.do === 'move') cluster.reassign('t', action.to)
+        else if (action.do === 'cancel') cluster.reassign('t', null)
+        else if (action.do === 'fence') cluster.fence(action.who)
+        else if (action.do === 'back') cluster.heartbeat(action.who)
+        else if (action.do === 'restart') cluster.register(action.who)
+        else if (action.do === 'isr') {
+          const isr = before.replicas.filter((id) => id === before.leader || action.of.includes(id))
           if (before.leader !== -1 && cluster.propose('t', isr) === ErrorCode.NONE) joined = isr
         } else {
-          const election = one.do === 'elect' ? 'preferred' : 'unclean'
+          const election = action.do === 'elect' ? 'preferred' : 'unclean'
           // An unclean election may lose acknowledged records. It was requested, so this is correct.
           cluster.ask({ kind: 'electLeaders', election, partitions: null })
         }
@@ -397,7 +397,7 @@ describe('a reassignment with random events', () => {
         const { leader, isr, replicas } = now
         expect(isr.every((id) => replicas.includes(id))).toBe(true)
         expect(leader === -1 ? isr : [leader]).toEqual(leader === -1 ? [] : [isr.find((id) => id === leader)])
-        if (now.leader !== before.leader && leader !== -1 && one.do === 'unclean') holders = new Set(isr)
+        if (now.leader !== before.leader && leader !== -1 && action.do === 'unclean') holders = new Set(isr)
         expect(holders.size).toBeGreaterThan(0)
         for (const id of [...isr, ...now.elr]) expect(holders).toContain(id)
         if (leader !== -1 && now.elr.length === 0 && isr.length >= neededInSync(now, minIsr)) holders = new Set(isr)

@@ -24,9 +24,14 @@ describe('creating a topic', () => {
     expect(isUuid(result.topicId)).toBe(true)
     const topic = cluster.image.topicByName('t')
     expect(topic?.partitions.map(({ partition }) => partition)).toEqual([0, 1, 2, 3, 4, 5])
-    for (const one of topic?.partitions ?? []) {
-      expect(one).toMatchObject({ leader: one.replicas[0], leaderEpoch: 0, partitionEpoch: 0, isr: one.replicas })
-      expect(one.directories).toEqual(one.replicas.map((id) => directory(id)))
+    for (const created of topic?.partitions ?? []) {
+      expect(created).toMatchObject({
+        leader: created.replicas[0],
+        leaderEpoch: 0,
+        partitionEpoch: 0,
+        isr: created.replicas,
+      })
+      expect(created.directories).toEqual(created.replicas.map((id) => directory(id)))
     }
     expect([...cluster.image.configs({ kind: 'topic', name: 't' })]).toEqual([['retention.ms', '1000']])
   })

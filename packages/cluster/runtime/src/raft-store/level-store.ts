@@ -132,7 +132,7 @@ export class LevelStore implements RaftStore {
       callbackify(reading, this.path, (failure, entries) => {
         this.reading.delete(reading)
         // A read can hit a resource shortage too, because LevelDB may have to open a file.
-        if (failure !== null && this.waitsAfter(writeFailure(this.path, failure)))
+        if (failure !== null && this.shouldRetry(writeFailure(this.path, failure)))
           this.timers.after(RETRY_US, () => this.whenWritten(attempt))
         // The entries may have been trimmed or truncated while they were being read.
         else finish(failure !== null && isAbsent() ? absent(this.path, from) : failure, entries ?? [])
@@ -221,7 +221,7 @@ export class LevelStore implements RaftStore {
       return true
     } catch (error) {
       const failure = writeFailure(this.path, error)
-      if (this.waitsAfter(failure)) return false
+      if (this.shouldRetry(failure)) return false
       // What is on disk now is unknown, so nothing more may be written. The next startup checks it.
       this.failed = failure
       return true
@@ -229,7 +229,7 @@ export class LevelStore implements RaftStore {
   }
 
   /** Whether the call must be retried, because it failed from a resource shortage. */
-  private waitsAfter({ code, message }: IoError): boolean {
+  private shouldRetry({ code, message }: IoError): boolean {
     if (!isResourceShortage({ code }) || this.closing !== null) return false
     const events = SHORTAGES[code] ?? NO_MEMORY
     if (events !== this.shortage) this.logger.error({ path: this.path, reason: message }, events[0])

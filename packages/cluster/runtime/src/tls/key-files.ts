@@ -24,7 +24,7 @@ const PRIVATE_KEY = /-----BEGIN (?:[A-Z]+ )?PRIVATE KEY-----[^]+?-----END (?:[A-
 export async function readKeyMaterial(settings: TlsSettings): Promise<KeyMaterial> {
   const { keystore, truststore, versions } = settings
   const { key, passphrase, certificates } = await readKeystore(keystore)
-  const chain = certificates.map((one) => parseCertificate(one, contentSetting(keystore)))
+  const chain = certificates.map((pem) => parseCertificate(pem, contentSetting(keystore)))
   const certificate = chain[0] as X509Certificate
   const privateKey = parseKey(key, passphrase, keystore)
   if (!certificate.checkPrivateKey(privateKey))
@@ -144,7 +144,7 @@ function extractCertificates(text: string, setting: NamedValue): readonly string
   const found = text.match(CERTIFICATE) ?? []
   if (found.length < (text.match(CERTIFICATE_BEGIN) ?? []).length)
     throw invalid(setting, 'one of its certificates is incomplete', 'Copy the file again.')
-  if (found.length > 0) return found.map((one) => parseCertificate(one, setting).toString())
+  if (found.length > 0) return found.map((pem) => parseCertificate(pem, setting).toString())
   throw invalid(
     setting,
     'it has no certificate',

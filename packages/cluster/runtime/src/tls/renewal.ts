@@ -32,7 +32,7 @@ export async function renewalProblem(
 function datesProblem([certificate, ...others]: readonly X509Certificate[]): string | null {
   const problem = dateProblem(certificate as X509Certificate)
   if (problem !== null) return problem
-  const issuers = others.filter((one) => certificate?.checkIssued(one)).map(dateProblem)
+  const issuers = others.filter((issuer) => certificate?.checkIssued(issuer)).map(dateProblem)
   return issuers.includes(null) ? null : (issuers[0] ?? null)
 }
 
@@ -96,7 +96,7 @@ function loopbackHandshakeProblem(options: KeyMaterial['options']): Promise<stri
     // TLS 1.3, and the server with TLS 1.2.
     const verdicts: (string | null)[] = []
     const done = (socket: TLSSocket): void => {
-      if (verdicts.push(verdict(socket)) === 2) resolve(verdicts.find((one) => one !== null) ?? null)
+      if (verdicts.push(verdict(socket)) === 2) resolve(verdicts.find((problem) => problem !== null) ?? null)
     }
     client.on('secureConnect', () => done(client))
     server.on('secureConnection', (socket) => {

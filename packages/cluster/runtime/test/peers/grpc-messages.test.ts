@@ -11,7 +11,7 @@ function readAll(chunks: readonly Buffer[]): string[] {
   const found: (Uint8Array | status)[] = []
   const reader = new MessageReader({ message: (bytes) => found.push(bytes), invalid: (code) => found.push(code) })
   for (const chunk of chunks) reader.read(chunk)
-  return found.map((one) => (typeof one === 'number' ? status[one] : Buffer.from(one).toString('hex')))
+  return found.map((result) => (typeof result === 'number' ? status[result] : Buffer.from(result).toString('hex')))
 }
 
 const hex = (digits: string): Buffer => Buffer.from(digits.replaceAll(' ', ''), 'hex')

@@ -24,7 +24,7 @@ const FRAMES = [1, 0, 5, 16_379, 16_380, 70_000, 600_000, 3, 1_100_000, 9].map((
   random.fill(frame)
   return frame
 })
-const digits = (frames: readonly Uint8Array[]): string[] => frames.map((one) => Buffer.from(one).toString('hex'))
+const digits = (frames: readonly Uint8Array[]): string[] => frames.map((frame) => Buffer.from(frame).toString('hex'))
 
 const authority = new TestCa()
 const node = authority.issue('/O=Example/CN=node')

@@ -29,7 +29,7 @@ const node = ca.issue('/O=Example/CN=node')
 const alice = ca.issue('/O=Example/CN=alice')
 const unknown = stranger.issue('/O=Example/CN=node')
 const elsewhere = ca.issue('/O=Example/CN=node', { names: 'DNS:elsewhere.example' })
-afterAll(() => [ca, stranger].forEach((one) => one.remove()))
+afterAll(() => [ca, stranger].forEach((authority) => authority.remove()))
 
 let log = new MemoryLogger()
 const nodes = { isNode: (subject: string): boolean => subject === 'CN=node,O=Example', checkHost: true }
@@ -86,7 +86,7 @@ beforeEach(() => {
   log = new MemoryLogger()
 })
 afterEach(async () => {
-  for (const one of extra.splice(0)) one.destroy()
+  for (const resource of extra.splice(0)) resource.destroy()
   if (listener !== null) await awaitCall<void>(env, (done) => (listener as Listener).close(done))
   listener = null
 })

@@ -38,7 +38,7 @@ async function replace(content: string, of: NodeCertificates | null, change: Par
   writeFileSync(path, content)
   const event = async (pattern: RegExp): Promise<string> => {
     await untilReal(() => log.lines.some((line) => pattern.test(line.event)), String(pattern), 10_000)
-    const line = log.lines.find((one) => pattern.test(one.event))
+    const line = log.lines.find((entry) => pattern.test(entry.event))
     return (line?.fields['error'] as Error | undefined)?.message ?? ''
   }
   return {

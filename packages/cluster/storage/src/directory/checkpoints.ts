@@ -122,7 +122,7 @@ export class DirectoryCheckpoints {
         // The epoch files lack epochs below the log start, so write the log starts first.
         this.writeStep(LOG_STARTS, logStarts),
         // Recovery does not read batches below the recovery point, so write the epochs of that part first.
-        (ended) => eachLimited(epochs, PARALLEL_FILES, (one, written) => this.writeEpochs(one, written), ended),
+        (ended) => eachLimited(epochs, PARALLEL_FILES, (entry, written) => this.writeEpochs(entry, written), ended),
         // Write the quarantine markers before the recovery points. With neither on disk, startup would mistake a
         // corrupt log for a torn tail.
         (ended) => writeQuarantineMarkers(logs, ended),

@@ -86,7 +86,9 @@ export class FileLogCopy implements LogCopy<PartitionLog> {
         // during the pass.
         const isComplete =
           segments.length === source.segments.length &&
-          source.segments.every((one, at) => one === segments[at] && this.validCopy(one)?.size === one.size)
+          source.segments.every(
+            (segment, at) => segment === segments[at] && this.validCopy(segment)?.size === segment.size,
+          )
         if (error !== null || isComplete) ended(error)
         else this.guard(lastPass)(ended)
       })

@@ -48,8 +48,9 @@ export function createLog(deps: CreationDeps, parent: ParentDir, pending: Pendin
 export function createLogs(deps: CreationDeps, parent: ParentDir, group: readonly PendingLog[]): void {
   const creations = group.map((pending) => new LogCreation(deps, parent.claims, pending))
   const steps: Step[] = [
-    (ended) => eachLimited(creations, Infinity, (one, next) => one.record(() => next(null)), ended),
-    (ended) => eachLimited(creations, LIMITS.parallelLogs, (one, next) => one.writeFiles([], () => next(null)), ended),
+    (ended) => eachLimited(creations, Infinity, (creation, next) => creation.record(() => next(null)), ended),
+    (ended) =>
+      eachLimited(creations, LIMITS.parallelLogs, (creation, next) => creation.writeFiles([], () => next(null)), ended),
     parent.syncDirEntries,
   ]
   inOrder(steps, (error) => {

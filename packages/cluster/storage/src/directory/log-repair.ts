@@ -284,8 +284,10 @@ class Repair {
       if (error !== null) return done(error)
       parts.push(...this.gapUntil(this.knownEnd))
       const { baseOffset } = rescued
-      const size = segments.find((one) => one.baseOffset === baseOffset)?.size ?? null
-      const replaced = segments.filter((one) => one.baseOffset > baseOffset).map((one) => ({ ...one, parts: null }))
+      const size = segments.find((segment) => segment.baseOffset === baseOffset)?.size ?? null
+      const replaced = segments
+        .filter((segment) => segment.baseOffset > baseOffset)
+        .map((segment) => ({ ...segment, parts: null }))
       // Write the new segment first, because it copies data from the files that are changed after it.
       this.files.unshift({ baseOffset, size, parts }, ...replaced)
       done(this.checkLength(baseOffset))

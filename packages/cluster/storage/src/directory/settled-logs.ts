@@ -163,9 +163,9 @@ export function isUnchanged({ segment, endOffset }: SettledLog, listing: DirList
   const last = segments.at(-1)
   if (last === undefined || quarantined || !hasMetadata) return false
   if (leftovers.length + provisional.length + swaps.length > 0) return false
-  if (snapshots.some((one) => one.endOffset > endOffset)) return false
+  if (snapshots.some((snapshot) => snapshot.endOffset > endOffset)) return false
   // Only the last segment of a log can be empty.
-  if (segments.some((one) => one.size === 0 && one !== last)) return false
+  if (segments.some((other) => other.size === 0 && other !== last)) return false
   const found = [last.baseOffset, last.size, last.indexBytes, last.timeIndexBytes]
   return segment.every((size, at) => size === found[at])
 }

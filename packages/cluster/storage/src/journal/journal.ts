@@ -137,7 +137,8 @@ export class Journal {
       const end = nextOffset(batch, 0)
       if (slab !== null) this.options.tails.pin(slab)
       // Copy uncached batches, because the caller may reuse their memory.
-      const own = slab === null ? batches.slice(first, index + 1).map((one) => new Uint8Array(one)) : NO_PAYLOAD.batches
+      const own =
+        slab === null ? batches.slice(first, index + 1).map((source) => new Uint8Array(source)) : NO_PAYLOAD.batches
       this.push({ key, log, generation, op: 'append', from: begin, end, bytes, slab, at, batches: own, done: null })
       begin = end
       at += bytes

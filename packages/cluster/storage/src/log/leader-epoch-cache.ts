@@ -65,7 +65,7 @@ export class LeaderEpochCache {
 
   /** The largest known epoch at or below `epoch`, and the offset at which the next one begins. */
   epochEnd(epoch: number, endOffset: number): EpochEnd | null {
-    const at = firstIndex(this.starts.length, (one) => (this.starts[one] as EpochStart).epoch > epoch) - 1
+    const at = firstIndex(this.starts.length, (index) => (this.starts[index] as EpochStart).epoch > epoch) - 1
     const found = this.starts[at]
     if (found === undefined) return null
     return { epoch: found.epoch, endOffset: this.starts[at + 1]?.startOffset ?? endOffset }

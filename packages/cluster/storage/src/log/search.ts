@@ -310,7 +310,7 @@ export class LogSearch {
    */
   private searchBatches({ unsure, found }: Candidates, timestamp: number, done: Done<TimestampHit | null>): void {
     const wanted: RecordPredicate = (time, offset) => time >= timestamp && offset >= this.log.logStart
-    const [candidate, ...others] = unsure.filter((one) => one !== null)
+    const [candidate, ...others] = unsure.filter((location) => location !== null)
     if (candidate !== undefined)
       searchBatch(this.log, candidate, wanted, (error, hit) => {
         if (error !== null || (hit !== null && hit.timestamp >= timestamp)) done(error, hit)

@@ -72,10 +72,10 @@ export class SnapshotFiles {
   /** The file, and the increments that cannot be loaded without it. */
   withDependents(file: SnapshotFile): SnapshotFile[] {
     const ends = new Set([file.endOffset])
-    return this.files.filter((one) => {
-      const depends = one.since !== null && ends.has(one.since)
-      if (depends) ends.add(one.endOffset)
-      return depends || one === file
+    return this.files.filter((other) => {
+      const depends = other.since !== null && ends.has(other.since)
+      if (depends) ends.add(other.endOffset)
+      return depends || other === file
     })
   }
 

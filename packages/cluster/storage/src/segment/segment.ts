@@ -390,7 +390,7 @@ export class Segment implements FileOwner {
     // An empty time index means either that no record has a timestamp or that its entries were lost. Check the batch
     // headers to tell which.
     const isComplete =
-      times.fileBytes === 0 && [readHeader(file, 0), header].every((one) => batchMaxTimestamp(one, 0) < 0)
+      times.fileBytes === 0 && [readHeader(file, 0), header].every((batch) => batchMaxTimestamp(batch, 0) < 0)
     return isComplete ? { ...end, maxTimestamp: -1, offsetOfMax: 0 } : null
   }
 

@@ -262,7 +262,7 @@ export class CompactionLife {
     const { disk } = this.opened.world
     assert.deepEqual(complaintsAbout(disk, '/data/topic-0'), [])
     // Check the files directly, because a read would repair malformed batches and hide the bug.
-    for (const path of disk.paths().filter((one) => one.endsWith('.log')))
+    for (const path of disk.paths().filter((name) => name.endsWith('.log')))
       splitBatches(disk.file(path).content).forEach(checkBatch)
     const end = this.log.endOffset
     this.former = []
@@ -368,7 +368,7 @@ export class CompactionLife {
     const last = new Map(this.history.records.map(({ key, offset }) => [key, offset]))
     const from = Math.max(logStart, purgedEnd)
     const due = plain.filter(({ key, value, offset }) => value === null && last.get(key) === offset && offset >= from)
-    const gone = due.find(({ offset }) => offset < highWatermark && !all.some((one) => one.offset === offset))
+    const gone = due.find(({ offset }) => offset < highWatermark && !all.some((record) => record.offset === offset))
     return gone === undefined
       ? null
       : `the tombstone at ${gone.offset} is gone, but the log is purged below ${purgedEnd}`

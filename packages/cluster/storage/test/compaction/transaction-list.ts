@@ -80,7 +80,7 @@ export class TransactionList implements ProducerObserver {
   }
 
   abortedWithin(from: number, below: number): readonly Aborted[] {
-    return this.aborted.filter((one) => one.firstOffset < below && one.lastOffset >= from)
+    return this.aborted.filter((txn) => txn.firstOffset < below && txn.lastOffset >= from)
   }
 
   lastBatchOf(producer: number): number | null {

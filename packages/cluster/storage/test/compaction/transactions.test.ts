@@ -48,7 +48,9 @@ describe('compaction of a log with transactions', () => {
   }
 
   const markersOf = (batches: readonly Uint8Array[]): string[] =>
-    batches.filter((batch) => isControl(batch, 0)).map((one) => `${baseOffset(one, 0)} ${readControl(one, 0).type}`)
+    batches
+      .filter((batch) => isControl(batch, 0))
+      .map((marker) => `${baseOffset(marker, 0)} ${readControl(marker, 0).type}`)
 
   it('removes aborted and replaced records, and keeps the markers that readers and coordinators need', () => {
     write('a', 'committed', 7)

@@ -52,7 +52,7 @@ class Directory {
   }
 
   delete(log: PartitionLog): void {
-    this.logs = this.logs.filter((one) => one !== log)
+    this.logs = this.logs.filter((other) => other !== log)
     this.opened.directory.delete(log)
     this.opened.world.run(2_000_000)
   }

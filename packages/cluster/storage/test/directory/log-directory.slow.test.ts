@@ -50,8 +50,8 @@ describe('a log directory', () => {
     for (let i = 0; i < 100; i++)
       directory.create(request(i % 90), (error, log) => void made.push(error === null ? log.partition : error.code))
     world.until(() => made.length === 100)
-    expect(made.filter((one) => one === 'EEXIST').length).toBe(10)
-    expect(new Set(made.filter((one) => typeof one === 'number')).size).toBe(90)
+    expect(made.filter((result) => result === 'EEXIST').length).toBe(10)
+    expect(new Set(made.filter((result) => typeof result === 'number')).size).toBe(90)
   })
 
   it('can create a log again after a creation failed', () => {

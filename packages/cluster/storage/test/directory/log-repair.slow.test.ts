@@ -101,7 +101,7 @@ describe('the repair of a quarantined log', () => {
       killed.until(() => !damaged.equals(disk.file(path).content))
       killed.kill()
       disk.crash(new TestRandom(seed))
-      const isKept = [path, `${path}.damaged`].some((one) => disk.has(one) && damaged.equals(disk.file(one).content))
+      const isKept = [path, `${path}.damaged`].some((name) => disk.has(name) && damaged.equals(disk.file(name).content))
       expect([seed, isKept]).toEqual([seed, true])
     }
   })
@@ -180,7 +180,7 @@ describe('the repair of a quarantined log', () => {
       world.disk.crash(new TestRandom(steps))
       const isDone = ended || world.disk.file(`${DIR}/quarantined`).content.includes('was repaired')
       const outcome = isDone ? null : repair(world)
-      const copies = world.disk.paths().filter((one) => one.endsWith('.damaged'))
+      const copies = world.disk.paths().filter((name) => name.endsWith('.damaged'))
       const from = baseOffset(world.disk.file(path).content, 0) + 2
       const reported = outcome?.kind === 'repaired' ? [outcome.lost, outcome.copies.toSorted()] : null
       expect(reported).toEqual(isDone ? null : [[{ from, to: from + 2 }], copies.toSorted()])
@@ -229,7 +229,7 @@ describe('the repair of a quarantined log', () => {
       const found = new Map(batches.filter((batch) => !isGap(batch, 0)).map((batch) => [baseOffset(batch, 0), batch]))
       for (const [offset, batch] of found) expect([seed, offset, batch]).toEqual([seed, offset, whole.get(offset)])
       const due = [...whole.keys()].filter(
-        (offset) => ![offset - 2, offset, offset + 2].some((one) => touched.has(one)),
+        (offset) => ![offset - 2, offset, offset + 2].some((nearby) => touched.has(nearby)),
       )
       expect([seed, due.filter((offset) => !found.has(offset))]).toEqual([seed, []])
     }

@@ -41,7 +41,7 @@ function expectSurvival(world: SimWorld, { logs }: Created, loss: 'all' | 'rando
   const { found, world: next } = openDirectory(new SimWorld(2, world.disk))
   expect(found.damaged).toEqual([])
   for (const { partition, durableEnd } of logs) {
-    const log = found.logs.find((one) => one.partition === partition)
+    const log = found.logs.find((candidate) => candidate.partition === partition)
     if (log === undefined) throw new Error(`partition ${partition} is gone`)
     if (durableEnd === 0) continue
     expect(Buffer.concat(readAll(next, log)).equals(batchAt({ at: 0, epoch }))).toBe(true)

@@ -81,7 +81,7 @@ describe('open files', () => {
         return isUnsynced
       },
     }))
-    for (const one of owners) open.getBlocking(one)
+    for (const owner of owners) open.getBlocking(owner)
     expect(open.count).toBe(1000)
     expect(looks).toBeLessThan(100 * 1000)
     isUnsynced = false

@@ -128,7 +128,7 @@ it.each(Array.from({ length: 40 * inject('depth') }, (_, at) => first + at))(
     const after = openDirectory(new SimWorld(seed, world.disk))
     for (const { log, written } of logs.writers) {
       const { partition, logStart, durableEnd } = log
-      const found = after.found.logs.find((one) => one.partition === partition)!
+      const found = after.found.logs.find((candidate) => candidate.partition === partition)!
       expect(found.quarantined).toBeNull()
       const kept = readAll(after.world, found, 1 << 20, logStart).slice(0, durableEnd - logStart)
       expect(Buffer.concat(kept).equals(Buffer.concat(written.slice(logStart, durableEnd)))).toBe(true)

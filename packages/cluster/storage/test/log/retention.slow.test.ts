@@ -213,7 +213,7 @@ describe('delete retention', () => {
     const DAY = 86_400_000
 
     /** Builds three segments of two batches each. The second record of each batch has the timestamp `newest`. */
-    function wronglyOld(newest: number): { opened: Opened; log: PartitionLog } {
+    function logWithOldHeaders(newest: number): { opened: Opened; log: PartitionLog } {
       const opened = openDirectory(new SimWorld(1))
       const { log } = createLog(opened, { ...FOREVER, segmentBytes: 300, retentionMs: DAY })
       for (let i = 0; i < 6; i++) {
@@ -226,7 +226,7 @@ describe('delete retention', () => {
     }
 
     it('deletes no new records', () => {
-      const { opened, log } = wronglyOld(T0)
+      const { opened, log } = logWithOldHeaders(T0)
       for (let hour = 1; hour < 24; hour++) {
         expect(log.applyRetention(12, T0 + hour * 3_600_000)).toBe(0)
         opened.world.run(1_000_000)
@@ -245,7 +245,7 @@ describe('delete retention', () => {
     })
 
     it('deletes old records after they were read', () => {
-      const { opened, log } = wronglyOld(T0 - 2 * DAY)
+      const { opened, log } = logWithOldHeaders(T0 - 2 * DAY)
       expect(log.applyRetention(12, T0 + 60_000)).toBe(0)
       opened.world.run(5_000_000)
       expect(log.applyRetention(12, T0 + 120_000)).toBe(12)

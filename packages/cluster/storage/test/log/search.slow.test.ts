@@ -14,7 +14,7 @@ interface Known {
 }
 
 /** A log with timestamps in no order, and its records. */
-function wandering(seed: number): Opened & { log: PartitionLog; records: Known[] } {
+function unorderedLog(seed: number): Opened & { log: PartitionLog; records: Known[] } {
   const random = new TestRandom(seed)
   const opened = openDirectory(new SimWorld(seed), { tailCacheBytes: 0 })
   const { log } = createLog(opened)
@@ -44,7 +44,7 @@ function search({ world }: Opened, log: PartitionLog, timestamp: number): Known 
 describe('a search by time', () => {
   it('finds the same record as a scan of all records, with every codec', () => {
     for (let seed = 1; seed < 8; seed++) {
-      const opened = wandering(seed)
+      const opened = unorderedLog(seed)
       const { log, records } = opened
       for (let time = T0 - 500; time < T0 + 17_000; time += 371)
         expect(search(opened, log, time)).toEqual(records.find(({ timestamp }) => timestamp >= time) ?? null)
@@ -56,7 +56,7 @@ describe('a search by time', () => {
   })
 
   it('is correct after restarts, after a truncation, and with a log start inside a batch', () => {
-    const opened = wandering(3)
+    const opened = unorderedLog(3)
     let { log } = opened
     log.truncate(250)
     log.checkpointHighWatermark(200)

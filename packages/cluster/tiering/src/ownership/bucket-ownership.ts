@@ -204,7 +204,7 @@ export class BucketOwnership {
         const owner = owners.at(-1)
         if (owner === undefined) return claim === null ? this.claimIfEmpty(token) : this.reportMissing(token)
         if (owner.token !== token)
-          return this.refuse(owners.some((one) => one.token === token) ? 'superseded' : 'foreign')
+          return this.refuse(owners.some((other) => other.token === token) ? 'superseded' : 'foreign')
         if (claim === null)
           return owner.claims[0] === undefined ? this.writeClaim(owner) : this.awaitDecision(owner.claims[0])
         if (!owner.claims.includes(claim)) return this.reportMissing(token)

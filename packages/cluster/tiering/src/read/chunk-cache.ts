@@ -100,7 +100,8 @@ export class ChunkCache {
   admit(chunk: Chunk, priority: number): Uint8Array | null {
     const nowUs = this.clock.monotonicUs()
     const bytes = this.memoryBytes - Math.max(0, LIMITS.remoteChunkMemoryBytes - chunk.bytes)
-    const priorityOf = (one: Chunk): number => (one.file === null ? one.demand.priority(nowUs) : CachePriority.USED)
+    const priorityOf = (other: Chunk): number =>
+      other.file === null ? other.demand.priority(nowUs) : CachePriority.USED
     const victims = selectVictims(this.inMemory, { bytes, below: priority }, priorityOf)
     if (victims === null) return null
     for (const victim of victims) this.dropContent(victim)
@@ -133,10 +134,11 @@ export class ChunkCache {
     }
     if (!files.isWritable) return
     const nowUs = this.clock.monotonicUs()
-    const priorityOf = (one: Chunk): number => one.demand.priority(nowUs)
+    const priorityOf = (cached: Chunk): number => cached.demand.priority(nowUs)
     let next: Chunk | null = null
-    for (const one of this.unwritten)
-      if (one.bytes <= files.capacityBytes && (next === null || priorityOf(one) > priorityOf(next))) next = one
+    for (const candidate of this.unwritten)
+      if (candidate.bytes <= files.capacityBytes && (next === null || priorityOf(candidate) > priorityOf(next)))
+        next = candidate
     if (next !== null) this.write(next, priorityOf)
     if (files.hasDiscarded) files.maintain()
   }

@@ -19,7 +19,7 @@ export class ManifestCache {
   constructor(store: ObjectStore) {
     this.cache = new ObjectCache(
       store,
-      (one) => SPAN_BYTES * ('pages' in one ? one.pages.length + one.segments.length : one.length),
+      (listing) => SPAN_BYTES * ('pages' in listing ? listing.pages.length + listing.segments.length : listing.length),
     )
   }
 

@@ -94,8 +94,8 @@ export async function intactSegments(
   const objects = await listObjects(bucket, known)
   const sizes = new Map(objects.map(({ name, bytes }) => [name, bytes]))
   const version = parseObjectName(head.manifest ?? '')?.version ?? head.version
-  const distance = (one: Stored): number => (one.name === head.manifest ? -1 : Math.abs(one.version - version))
-  const manifests = objects.filter((one) => one.kind === 'manifest' && distance(one) <= NEAR_VERSIONS)
+  const distance = (entry: Stored): number => (entry.name === head.manifest ? -1 : Math.abs(entry.version - version))
+  const manifests = objects.filter((entry) => entry.kind === 'manifest' && distance(entry) <= NEAR_VERSIONS)
   const listed: RemoteSegment[] = []
   for (const stored of manifests.toSorted((one, other) => distance(one) - distance(other)))
     for (const segment of (await examine(bucket, known, { stored, sizes })).segments) listed.push(segment)
@@ -126,7 +126,7 @@ async function findCandidates(
   const candidates: Candidate[] = []
   for (const stored of findManifests(objects, known).toReversed()) {
     // Stop only at a strictly older manifest, because retries can leave several with the same epoch and version.
-    if (candidates.some((one) => one.problem === null && byOrigin(one, stored) < 0)) break
+    if (candidates.some((candidate) => candidate.problem === null && byOrigin(candidate, stored) < 0)) break
     candidates.push(await examine(bucket, known, { stored, sizes }))
   }
   return candidates
@@ -134,7 +134,9 @@ async function findCandidates(
 
 /** The manifest of the snapshot's head, and its possible successors. */
 function findManifests(objects: readonly Stored[], known: KnownPartition): readonly Stored[] {
-  return objects.filter((one) => one.kind === 'manifest' && (isNewer(one, known) || one.name === known.head?.manifest))
+  return objects.filter(
+    (entry) => entry.kind === 'manifest' && (isNewer(entry, known) || entry.name === known.head?.manifest),
+  )
 }
 
 /** Whether the object can have been committed after the snapshot. Other objects count only if the snapshot's head refers to them. */
@@ -167,7 +169,9 @@ async function examine(
     for (const page of manifest.pages)
       if (page.endOffset > start) segments.push(...(await read(page.name, decodePage).catch(skipPage)))
     segments.push(...manifest.segments)
-    const lost = segments.filter((one) => one.endOffset > start && sizes.get(one.name) !== one.bytes + one.indexBytes)
+    const lost = segments.filter(
+      (segment) => segment.endOffset > start && sizes.get(segment.name) !== segment.bytes + segment.indexBytes,
+    )
     const range = `between offsets ${lost[0]?.baseOffset} and ${lost.at(-1)?.endOffset}`
     const problem = lost.length === 0 ? null : `the bucket lacks ${pluralize(lost.length, 'segment')} ${range}`
     return { ...stored, manifest, segments, problem: problems[0] ?? problem }
@@ -183,12 +187,16 @@ function chooseAdoption(known: KnownPartition, objects: readonly Stored[], candi
   const chosen = readable.find(({ problem }) => problem === null) ?? readable[0] ?? null
   const version = settledVersion(known, chosen)
   const listed = new Set(chosen?.segments.map(({ name }) => name))
-  const unlisted = objects.filter((one) => one.kind === 'segment' && one.version > version && !listed.has(one.name))
-  const damage = candidates.flatMap((one) => (chosen !== null && isSuperseded(one, chosen) ? [] : (one.problem ?? [])))
+  const unlisted = objects.filter(
+    (entry) => entry.kind === 'segment' && entry.version > version && !listed.has(entry.name),
+  )
+  const damage = candidates.flatMap((candidate) =>
+    chosen !== null && isSuperseded(candidate, chosen) ? [] : (candidate.problem ?? []),
+  )
   return {
     head: known.head === null && objects.length === 0 ? null : buildHead(known, chosen, { objects, readable }),
     topic: chosen?.manifest?.topic ?? null,
-    leaderEpoch: objects.reduce((highest, one) => Math.max(highest, one.leaderEpoch), known.leaderEpoch),
+    leaderEpoch: objects.reduce((highest, entry) => Math.max(highest, entry.leaderEpoch), known.leaderEpoch),
     lastSegment: chosen?.segments.at(-1) ?? null,
     unlisted: { segments: unlisted.length, version },
     damage: damage.length > 0 ? damage : missingManifest(known, chosen, unlisted),
@@ -199,11 +207,11 @@ function chooseAdoption(known: KnownPartition, objects: readonly Stored[], candi
  * Whether a candidate is a failed attempt whose objects may be gone: it adds nothing to `chosen`, or it predates a
  * deletion.
  */
-function isSuperseded(one: Candidate, chosen: Candidate): boolean {
-  if (one === chosen || one.manifest === null || chosen.manifest === null) return false
+function isSuperseded(candidate: Candidate, chosen: Candidate): boolean {
+  if (candidate === chosen || candidate.manifest === null || chosen.manifest === null) return false
   return (
-    candidateEnd(one) <= candidateEnd(chosen) ||
-    (one.segments[0]?.baseOffset ?? Infinity) < (chosen.segments[0]?.baseOffset ?? candidateEnd(chosen))
+    candidateEnd(candidate) <= candidateEnd(chosen) ||
+    (candidate.segments[0]?.baseOffset ?? Infinity) < (chosen.segments[0]?.baseOffset ?? candidateEnd(chosen))
   )
 }
 
@@ -225,7 +233,7 @@ function missingManifest(known: KnownPartition, chosen: Candidate | null, unlist
     return [`${manifest} is missing; it was lost, or the topic's remote data was deleted after the snapshot`]
   // An upload in progress is at most one version ahead of the head, so later segments imply a lost manifest.
   const inProgress = Math.max(chosen?.version ?? 0, version) + 1
-  const hasLater = unlisted.some((one) => one.version > inProgress && isNewer(one, known))
+  const hasLater = unlisted.some((segment) => segment.version > inProgress && isNewer(segment, known))
   return hasLater ? [`the manifest of its newest ${pluralize(unlisted.length, 'segment')} is missing`] : []
 }
 
@@ -234,7 +242,7 @@ function buildHead(
   chosen: Candidate | null,
   { objects, readable }: { readonly objects: readonly Stored[]; readonly readable: readonly Candidate[] },
 ): TierHead {
-  const version = objects.reduce((highest, one) => Math.max(highest, one.version), head?.version ?? 0) + RESTORE_GAP
+  const version = objects.reduce((highest, entry) => Math.max(highest, entry.version), head?.version ?? 0) + RESTORE_GAP
   // Deleted records stay deleted, whichever manifest is adopted.
   const startOffset = Math.max(head?.startOffset ?? 0, ...readable.map(({ manifest }) => manifest?.startOffset ?? 0))
   if (chosen !== null && chosen.manifest !== null)

@@ -102,7 +102,7 @@ export class Bucket {
     if (token === null) return null
     const { objects } = await this.list({ prefix: OWNERS_PREFIX })
     const key = heartbeatKey(token)
-    const heartbeat = objects.some((one) => one.key === key) ? decodeHeartbeat(await this.get(key)) : null
+    const heartbeat = objects.some((entry) => entry.key === key) ? decodeHeartbeat(await this.get(key)) : null
     const legacy = ownersIn(objects)
       .findLast((owner) => owner.token === token)
       ?.legacyHeartbeats.at(-1)
@@ -116,9 +116,9 @@ export class Bucket {
 
   async newestSnapshot(listed: readonly ListedSnapshot[]): Promise<FoundSnapshot> {
     const damage: string[] = []
-    for (const one of listed.toReversed())
+    for (const entry of listed.toReversed())
       try {
-        return { snapshot: await this.runInTurns(decodeSnapshot(await this.getInParts(one), one.key)), damage }
+        return { snapshot: await this.runInTurns(decodeSnapshot(await this.getInParts(entry), entry.key)), damage }
       } catch (error) {
         damage.push(damageIn(error))
       }

@@ -45,7 +45,7 @@ test.each(SEEDS)('a cluster is fenced if, and only if, its metadata is older tha
   const restart = (percent: number) => {
     const dying = draw.subset(brokers, percent)
     for (const { ownership } of dying) ownership.stop()
-    brokers = brokers.map((one) => (dying.includes(one) ? broker(token) : one))
+    brokers = brokers.map((member) => (dying.includes(member) ? broker(token) : member))
   }
   const act = () => {
     const { store } = draw.pick(brokers)
@@ -167,7 +167,7 @@ test.each(SEEDS)('of several empty stores, only one is ever owned, whenever brok
     for (const { store, ownership } of brokers) if (ownership.mayWrite) owned.add(store)
     const dying = step < 50 ? draw.subset(brokers, 20) : []
     for (const { ownership } of dying) ownership.stop()
-    brokers = brokers.map((one) => (dying.includes(one) ? start(one.store) : one))
+    brokers = brokers.map((member) => (dying.includes(member) ? start(member.store) : member))
   }
   expect(owned.size).toBe(1)
   expect(brokers.map(({ ownership }) => ownership.state).toSorted()).toEqual(['missing', 'missing', 'owned'])

@@ -23,6 +23,6 @@ it.each([
   const buffers = new ChunkBuffers()
   const takeTen = (): Uint8Array[] => Array.from({ length: 10 }, () => buffers.take(1000))
   const first = takeTen()
-  for (const one of first) buffers.release(one)
+  for (const taken of first) buffers.release(taken)
   expect(new Set([...first, ...takeTen()].map(({ buffer }) => buffer)).size).toBe(20 - kept)
 })

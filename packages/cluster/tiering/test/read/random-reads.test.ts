@@ -77,7 +77,7 @@ it.each(SEEDS)('reads and searches agree with a list of records, and all readers
   rig.time.pass(70_000)
   expect(rig.reader.status()).toMatchObject({ memoryBytes: 0, cacheBytes: 0, activeDownloads: 0, queuedDownloads: 0 })
   if (isFaulty) return
-  const errors = consumers.reduce((sum, one) => sum + one.errors, searches.failed)
+  const errors = consumers.reduce((sum, consumer) => sum + consumer.errors, searches.failed)
   expect([errors, rig.reader.status().lastError, rig.files(), rig.time.pendingTimers]).toEqual([0, null, [], 0])
 })
 
@@ -87,11 +87,13 @@ function checkSlice(
   slice: RemoteSlice,
 ): void {
   const batches = slice.parts.flatMap(splitBatches)
-  const expected = log.batches.filter((one) => nextOffset(one, 0) > offset && baseOffset(one, 0) < slice.nextOffset)
+  const expected = log.batches.filter(
+    (batch) => nextOffset(batch, 0) > offset && baseOffset(batch, 0) < slice.nextOffset,
+  )
   assert(slice.nextOffset > offset && slice.nextOffset === nextOffset(batches.at(-1) as Uint8Array, 0))
   assert(batches.length === 1 || slice.bytes <= maxBytes)
-  assert.deepEqual(Buffer.concat(batches.filter((one) => !isGap(one, 0))), Buffer.concat(expected))
-  const aborted = log.aborted.filter((one) => one.lastOffset >= offset && one.firstOffset < slice.nextOffset)
+  assert.deepEqual(Buffer.concat(batches.filter((batch) => !isGap(batch, 0))), Buffer.concat(expected))
+  const aborted = log.aborted.filter((txn) => txn.lastOffset >= offset && txn.firstOffset < slice.nextOffset)
   if (expected.length > 0)
     assert.deepEqual(
       slice.aborted,
@@ -131,12 +133,12 @@ function search({ draw, reader }: Rig, log: ModelLog, searches: { open: number; 
     reader.maxTimestamp(
       log,
       time,
-      like((all) => firstAt(all, Math.max(time, ...all.map((one) => one.timestamp)))),
+      like((all) => firstAt(all, Math.max(time, ...all.map((entry) => entry.timestamp)))),
     )
   if (kind === 'epoch')
     reader.epochEnd(
       log,
       epoch,
-      like((all) => all.find((one) => one.leaderEpoch > epoch)?.offset ?? null, visible),
+      like((all) => all.find((entry) => entry.leaderEpoch > epoch)?.offset ?? null, visible),
     )
 }

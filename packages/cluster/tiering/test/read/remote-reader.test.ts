@@ -19,7 +19,7 @@ beforeEach(() => {
 
 /** Reads all logs to their end, and returns the number of errors. */
 function readAll(logs: readonly ModelLog[] = [log], pauseUs = 1000): number {
-  const consumers = logs.map((one) => consume(rig, one, { pauseUs }))
+  const consumers = logs.map((source) => consume(rig, source, { pauseUs }))
   rig.until(() => consumers.every(({ isDone }) => isDone), 3000)
   return consumers.reduce((sum, { errors }) => sum + errors, 0)
 }
@@ -143,7 +143,11 @@ describe('downloads', () => {
     const { objects } = rig.bucket
     for (const { name } of segments)
       objects.set(objectKey(log, renamed(name)), objects.get(objectKey(log, name)) as Uint8Array)
-    Object.assign(log, { head, localStart, segments: segments.map((one) => ({ ...one, name: renamed(one.name) })) })
+    Object.assign(log, {
+      head,
+      localStart,
+      segments: segments.map((segment) => ({ ...segment, name: renamed(segment.name) })),
+    })
     log.commit(1)
     rig.bytesPerSecond = Number.POSITIVE_INFINITY
     expect(readAll()).toBe(0)
@@ -171,7 +175,7 @@ describe('more lookups than fit into a deadline', () => {
   /** Searches every log by timestamp, and returns the number of failures. */
   function searchAll(timestamp: number): number {
     const errors: unknown[] = []
-    for (const one of logs) rig.reader.offsetForTimestamp(one, timestamp, (error) => errors.push(error))
+    for (const source of logs) rig.reader.offsetForTimestamp(source, timestamp, (error) => errors.push(error))
     rig.until(() => errors.length === logs.length)
     return errors.filter((error) => error !== null).length
   }
@@ -183,14 +187,14 @@ describe('more lookups than fit into a deadline', () => {
   })
 
   it('do not delay the lookup of an epoch', () => {
-    for (const one of logs) rig.reader.offsetForTimestamp(one, 0, () => {})
+    for (const source of logs) rig.reader.offsetForTimestamp(source, 0, () => {})
     expect(rig.wait((done) => rig.reader.epochEnd(logs[0] as ModelLog, -1, done))).toBe(0)
   })
 
   it('eventually estimate a timestamp for every partition', () => {
     const known = new Set<ModelLog>()
     for (let survey = 0; survey < 1000 && known.size < logs.length; survey++) {
-      for (const one of logs) rig.reader.estimateTimestamp(one, 0, (error) => error === null && known.add(one))
+      for (const source of logs) rig.reader.estimateTimestamp(source, 0, (error) => error === null && known.add(source))
       rig.time.pass(5000)
     }
     expect(known.size).toBe(logs.length)

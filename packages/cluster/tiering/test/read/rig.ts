@@ -151,7 +151,7 @@ export class ModelLog implements RemoteLog {
     const { topic, topicId, partition, leaderEpoch } = this
     const { objects } = this.rig.bucket
     const { endOffset, lastEpoch } = this.segments.at(-1) ?? this.head
-    this.segments = this.segments.filter((one) => one.endOffset > startOffset)
+    this.segments = this.segments.filter((segment) => segment.endOffset > startOffset)
     for (const key of objects.keys())
       if (key.startsWith(objectKey(this, '')) && !this.segments.some(({ name }) => key.endsWith(name)))
         objects.delete(key)
@@ -177,7 +177,7 @@ export class ModelLog implements RemoteLog {
 
   private pageOf(segments: RemoteSegment[]): ManifestPage {
     const [{ baseOffset }, { endOffset }] = segments as [RemoteSegment, RemoteSegment]
-    const maxTimestamp = Math.max(...segments.map((one) => one.maxTimestamp))
+    const maxTimestamp = Math.max(...segments.map((segment) => segment.maxTimestamp))
     return {
       name: this.put('page', encodePage(segments)),
       baseOffset,
@@ -204,7 +204,7 @@ export class ModelLog implements RemoteLog {
       return { timestamp, key: null, value: new Uint8Array(draw.chance(3) ? 1500 : 30).fill(this.partition) }
     })
     const lastOffset = baseOffset + draw.between(1, 40)
-    if (draw.chance(20) && this.aborted.every((one) => one.lastOffset !== lastOffset))
+    if (draw.chance(20) && this.aborted.every((txn) => txn.lastOffset !== lastOffset))
       this.aborted.push({ producerId: baseOffset, firstOffset: baseOffset, lastOffset })
     const batch = encodeBatch(records, { baseOffset, leaderEpoch, codec: draw.chance(10) ? 'snappy' : 'none' })
     this.batches.push(batch)

@@ -111,15 +111,18 @@ export class Transaction implements TransactionView {
   }
 
   has(topic: string, partition: number): boolean {
-    this.members ??= new Map(this.partitions.map((one) => [one.topic, new Set(one.partitions)]))
+    this.members ??= new Map(this.partitions.map((entry) => [entry.topic, new Set(entry.partitions)]))
     return this.members.get(topic)?.has(partition) ?? false
   }
 
   /** The partitions of a request that are not in the transaction. */
   missingPartitions(partitions: TransactionPartitions): TransactionPartitions {
     return partitions
-      .map(({ topic, partitions: asked }) => ({ topic, partitions: asked.filter((one) => !this.has(topic, one)) }))
-      .filter((one) => one.partitions.length > 0)
+      .map(({ topic, partitions: asked }) => ({
+        topic,
+        partitions: asked.filter((partition) => !this.has(topic, partition)),
+      }))
+      .filter((entry) => entry.partitions.length > 0)
   }
 
   /**

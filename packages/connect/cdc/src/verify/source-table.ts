@@ -61,7 +61,7 @@ class VerifiedTable implements OpenSourceTable {
     this.table = table
     this.events = events
     this.source = database.source(table.path)
-    const neutral = table.columns.map((one) => [one.name, zeroValue(one.schema, one.type.scale)] as const)
+    const neutral = table.columns.map((column) => [column.name, zeroValue(column.schema, column.type.scale)] as const)
     this.row = Object.fromEntries(neutral)
   }
 

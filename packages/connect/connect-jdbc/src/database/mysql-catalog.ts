@@ -58,7 +58,7 @@ export function creationSql(table: TableName): string {
  * copied from the output of `SHOW CREATE TABLE`.
  */
 export function widerColumn(definition: string, quotedName: string, wider: WiderType): string | null {
-  const line = definition.split('\n').find((one) => one.trimStart().startsWith(`${quotedName} `))
+  const line = definition.split('\n').find((candidate) => candidate.trimStart().startsWith(`${quotedName} `))
   const [, former, rest] = /^ (\w+)(?:\([\d,]+\))?(.*?),?$/.exec(line?.trimStart().slice(quotedName.length) ?? '') ?? []
   const type = former === undefined ? null : widenedType(wider, former)
   return type === null ? null : `${quotedName} ${type}${rest}`

@@ -27,7 +27,7 @@ export function writeSql(database: Database, { action, table, columns, keyLength
   const arrays = columns.map((column, at) => `$${at + 1}::${isSentAsText(column) ? 'text' : column.type}[]`)
   const from = `unnest(${arrays.join()}) AS v(${columns.map((_, at) => `c${at}`).join()})`
   const key = all.slice(0, keyLength)
-  const isSame = key.map((one) => sameSql(one, one.value)).join(' AND ')
+  const isSame = key.map((keyPart) => sameSql(keyPart, keyPart.value)).join(' AND ')
   const others = updatableColumns(all, keyLength)
   if (action === 'find') return `SELECT FROM ${to} AS t, ${from} WHERE ${isSame}`
   if (action === 'delete') return `DELETE FROM ${to} AS t USING ${from} WHERE ${isSame}`
@@ -52,7 +52,7 @@ function conflictSql(key: readonly WrittenColumn[], others: readonly WrittenColu
   const update = `UPDATE SET ${set.map(({ name }) => `${name} = EXCLUDED.${name}`).join()}`
   return loose.length === 0
     ? update
-    : `${update} WHERE ${loose.map((one) => sameSql(one, `EXCLUDED.${one.name}`)).join(' AND ')}`
+    : `${update} WHERE ${loose.map((keyPart) => sameSql(keyPart, `EXCLUDED.${keyPart.name}`)).join(' AND ')}`
 }
 
 function sameSql({ column, name }: WrittenColumn, value: string): string {

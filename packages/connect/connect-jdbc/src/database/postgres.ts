@@ -373,6 +373,6 @@ function readValue(value: string | null, column: Column | undefined): ReadValue 
   if (column?.kind === 'array')
     return arrayOf(value)
       .flat(MAX_DIMENSIONS)
-      .map((one) => readValue(one as string | null, column.element))
+      .map((item) => readValue(item as string | null, column.element))
   return column?.kind === 'bytes' ? Buffer.from(value.slice(2), 'hex') : value
 }

@@ -66,7 +66,10 @@ class SqliteDatabase implements Database {
   async target(table: TableName): Promise<readonly Column[] | null> {
     const columns = await this.describe(table)
     const loose = this.looseColumns(table)
-    return columns?.map((one) => ({ ...one, keepsDigits: true, ...(loose.has(one.name) && { isLoose: true }) })) ?? null
+    return (
+      columns?.map((column) => ({ ...column, keepsDigits: true, ...(loose.has(column.name) && { isLoose: true }) })) ??
+      null
+    )
   }
 
   async constraints({ schema, name }: TableName): Promise<Constraints> {
@@ -242,7 +245,7 @@ function writeSql(database: Database, { action, table, columns, keyLength }: Wri
   const key = all.slice(0, keyLength)
   const same = ({ column, name }: (typeof all)[number], value: string): string =>
     column.isLoose ? `${name} = ${value} AND ${name} COLLATE BINARY = ${value}` : `${name} = ${value}`
-  const isSame = key.map((one) => same(one, one.value)).join(' AND ')
+  const isSame = key.map((keyPart) => same(keyPart, keyPart.value)).join(' AND ')
   const others = updatableColumns(all, keyLength)
   if (action === 'delete') return `DELETE FROM ${to} WHERE ${isSame}`
   if (action === 'update')
@@ -255,7 +258,9 @@ function writeSql(database: Database, { action, table, columns, keyLength }: Wri
   const loose = key.filter(({ column }) => column.isLoose)
   const set = (others.length === 0 ? loose.slice(0, 1) : others).map(({ name }) => `${name} = excluded.${name}`)
   const where =
-    loose.length === 0 ? '' : ` WHERE ${loose.map((one) => same(one, `excluded.${one.name}`)).join(' AND ')}`
+    loose.length === 0
+      ? ''
+      : ` WHERE ${loose.map((keyPart) => same(keyPart, `excluded.${keyPart.name}`)).join(' AND ')}`
   const change = set.length === 0 ? 'NOTHING' : `UPDATE SET ${set.join()}${where}`
   return `${insert} VALUES (${values}) ON CONFLICT (${key.map(({ name }) => name).join()}) DO ${change}`
 }

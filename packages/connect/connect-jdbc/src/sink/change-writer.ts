@@ -213,8 +213,8 @@ export class ChangeWriter {
     const writes: Write[] = []
     let isRenamed = false
     let isThere = await database.has(key)
-    const canRename = operation === 'write' && key.columns.every((one) => !(one.isFixed ?? one.isComputed))
-    for (const former of oldKeys.map((one) => extractKey(table, one)))
+    const canRename = operation === 'write' && key.columns.every((column) => !(column.isFixed ?? column.isComputed))
+    for (const former of oldKeys.map((oldKey) => extractKey(table, oldKey)))
       if (!isThere && canRename && (await database.has(former))) {
         const rows = [[...former.rows[0], ...key.rows[0]]]
         writes.push({ ...key, action: 'update', columns: [...former.columns, ...key.columns], rows })

@@ -9,7 +9,7 @@ export function toCell(value: SqlValue | undefined, column: Column): Cell {
   if (value === null) return null
   if (Array.isArray(value))
     return JSON.stringify(
-      (value as SqlValue[]).flat(MAX_DIMENSIONS).map((one) => toCell(one, column.element ?? column)),
+      (value as SqlValue[]).flat(MAX_DIMENSIONS).map((item) => toCell(item, column.element ?? column)),
     )
   if (value instanceof Uint8Array || column.kind === 'bytes')
     return Buffer.from(value instanceof Uint8Array ? value : String(value)).toString('base64')
@@ -123,5 +123,5 @@ function isRounded(written: string, read: string, { kind, scale, size, element, 
 function areRounded(written: readonly Cell[], read: readonly Cell[], element: Column): boolean {
   const isNear = (one: Cell, other: Cell | undefined): boolean =>
     one === other || (typeof one === 'string' && typeof other === 'string' && isRounded(one, other, element))
-  return written.length === read.length && written.every((one, at) => isNear(one, read[at]))
+  return written.length === read.length && written.every((item, at) => isNear(item, read[at]))
 }

@@ -79,8 +79,8 @@ export function joinAcross(steps: readonly ParsedRecord[]): readonly ParsedRecor
     const keys = [record.key.value, first.record.key.value]
     const between = steps
       .slice(Math.min(from, at) + 1, Math.max(from, at))
-      .filter((one) => keys.some((key) => isDeepStrictEqual(one.record.key.value, key)))
-    if (between.some((one) => one.event.source !== null || !isOldKeyHalf(one.record))) return step
+      .filter((middle) => keys.some((key) => isDeepStrictEqual(middle.record.key.value, key)))
+    if (between.some((middle) => middle.event.source !== null || !isOldKeyHalf(middle.record))) return step
     for (const half of [first, ...between]) needless.add(half)
     return { ...step, left: first.record }
   })
@@ -103,9 +103,9 @@ export function incompleteKeyChanges(
 ): readonly SinkRecord[] {
   return [...whole].flatMap((source) => {
     const own = records.filter((record) => record.source === source)
-    const halves = own.slice(own.findLastIndex((one) => !isOldKeyHalf(one)) + 1)
+    const halves = own.slice(own.findLastIndex((record) => !isOldKeyHalf(record)) + 1)
     const key = halves.at(-1)?.key.value
-    const start = halves.findLastIndex((one) => !isDeepStrictEqual(one.key.value, key)) + 1
+    const start = halves.findLastIndex((half) => !isDeepStrictEqual(half.key.value, key)) + 1
     // A source may restart in the middle of a key change and resume at an earlier key change. Hold back both, because
     // only the second reveals that the first was abandoned.
     const positions = halves.map(tryParsePosition)

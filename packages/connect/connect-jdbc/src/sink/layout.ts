@@ -130,7 +130,7 @@ function keyOfRecord({ key }: SinkRecord, names: readonly string[]): readonly La
 function selectFields(fields: readonly NamedSchema[], names: readonly string[], part: string): readonly NamedSchema[] {
   if (names.length === 0) return fields
   return names.map((name) => {
-    const field = fields.find((one) => one.name === name)
+    const field = fields.find((candidate) => candidate.name === name)
     if (field === undefined)
       throw new RefusedError(`The ${part} of the record has no field ${name}, which pk.fields names.`)
     return field

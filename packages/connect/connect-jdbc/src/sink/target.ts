@@ -71,7 +71,7 @@ export class Target {
     }
     if (layout === null) return { record, table, operation: 'truncate', row: NO_ROW, oldKeys: [], hasMoved: false }
     const { fields, columns } = this.bindings.get(layout) ?? this.bind(this.columns, layout)
-    const values = fields.map((one) => this.convertValue(one, one.field.of(record, event.row)))
+    const values = fields.map((bound) => this.convertValue(bound, bound.field.of(record, event.row)))
     const row = { columns, values, keyLength: layout.keyLength }
     if (layout.isDeletion) return { record, table, operation: 'delete', row, oldKeys: NONE, hasMoved: false }
     const formers = this.settings.deletes ? this.formerKeys(step, fields, row) : NONE
@@ -154,7 +154,7 @@ export class Target {
     const { before } = event
     if (left === undefined && before === null) return NONE
     const givenOf = ({ of, name }: LayoutField): unknown => (left ? of(left, null) : before?.[name])
-    const values = fields.slice(0, row.keyLength).map((one) => this.convertValue(one, givenOf(one.field)) ?? null)
+    const values = fields.slice(0, row.keyLength).map((bound) => this.convertValue(bound, givenOf(bound.field)) ?? null)
     const former = { ...row, values }
     return values.includes(null) || rowKey(former) === rowKey(row) ? NONE : [former]
   }

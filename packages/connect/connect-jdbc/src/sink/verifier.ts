@@ -234,7 +234,7 @@ async function firstRows(
 
 function estimateSize(value: ReadValue): number {
   if (value === null || typeof value === 'string' || value instanceof Uint8Array) return value?.length ?? 0
-  return value.reduce<number>((sum, one) => sum + estimateSize(one), 0)
+  return value.reduce<number>((sum, item) => sum + estimateSize(item), 0)
 }
 
 /**

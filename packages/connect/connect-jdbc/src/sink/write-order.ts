@@ -37,7 +37,7 @@ export class WriteOrder {
 
   constructor(constraints: ReadonlyMap<TableName, Constraints>) {
     const all = [...constraints.values()]
-    const references = all.flatMap((one) => one.references)
+    const references = all.flatMap((entry) => entry.references)
     const sorted = parentsFirst([...constraints.keys()], references)
     this.isStrict = sorted === null || all.some(({ hasUnknownEffects }) => hasUnknownEffects)
     // Several topics can map to the same table.
@@ -45,7 +45,7 @@ export class WriteOrder {
     for (const [table, own] of constraints) {
       const referenced = references
         .filter(({ parent }) => isSameName(parent, table.name))
-        .map((one) => one.parentColumn)
+        .map((reference) => reference.parentColumn)
       const isLinked = this.isStrict || referenced.length > 0 || own.references.length > 0
       const isOrdered = isLinked || own.hasSecondUniqueIndex
       const order = { table, isOrdered, isLinked, referenced, rank: sorted?.indexOf(table) ?? 0 }

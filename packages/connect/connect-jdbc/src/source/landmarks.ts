@@ -62,6 +62,10 @@ export function parseLandmarks({ landmarks }: SourceMap): Landmarks {
   throw new Error('The field "landmarks" of the offset is invalid. Omit it.')
 }
 
-function isLandmark(one: Landmark | null): boolean {
-  return one !== null && typeof one.digest === 'string' && (one.number === null || /^-?[\d.]+$/.test(one.number))
+function isLandmark(candidate: Landmark | null): boolean {
+  return (
+    candidate !== null &&
+    typeof candidate.digest === 'string' &&
+    (candidate.number === null || /^-?[\d.]+$/.test(candidate.number))
+  )
 }

@@ -20,7 +20,7 @@ export function rowSchema(name: string | null, columns: readonly Column[], confi
     const large = limited.filter(({ at, isNeeded }) => isNeeded(String(row[at] ?? '')))
     if (large.length === 0) return usual(row)
     const key = large.map(({ at }) => at).join()
-    const own = large.reduce((all, one) => all.with(one.at, one.conversion), conversions)
+    const own = large.reduce((all, wide) => all.with(wide.at, wide.conversion), conversions)
     const other = getOrInsert(others, key, () => buildStruct(name, columns, own))
     return other(row)
   }

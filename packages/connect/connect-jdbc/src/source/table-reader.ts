@@ -192,8 +192,11 @@ export class TableReader {
       edge: async (end, among, skipped = 0) => {
         if (among === 'read' && this.position.number === null && this.position.time === null) return null
         const unread = among === 'read' ? this.knownRows(number, time, offsetColumns) : []
-        const conditions = [...order.map((one) => `${one} IS NOT NULL`), ...unread.map((one) => `NOT (${one})`)]
-        const sorted = order.map((one) => (end === 'last' ? `${one} DESC` : one))
+        const conditions = [
+          ...order.map((column) => `${column} IS NOT NULL`),
+          ...unread.map((condition) => `NOT (${condition})`),
+        ]
+        const sorted = order.map((column) => (end === 'last' ? `${column} DESC` : column))
         return find(`WHERE ${conditions.join(' AND ')} ORDER BY ${sorted.join()} LIMIT 1 OFFSET ${skipped}`)
       },
       has: async (landmark) => {
@@ -348,7 +351,7 @@ function buildExpressions(database: Database, selection: Selection, { columns, o
   const order = [time, number].flatMap((expression) => expression ?? [])
   // The aliases must not shadow the columns that the conditions refer to.
   const selected = [...columns.map(({ name }) => database.quote(name)), ...order].map(
-    (one, at) => `${one} AS millrace_${at}`,
+    (expression, at) => `${expression} AS millrace_${at}`,
   )
   return { number, time, order, select: `SELECT ${selected.join()} FROM ${fromSql(database, selection)}` }
 }

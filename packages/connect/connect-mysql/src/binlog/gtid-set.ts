@@ -48,7 +48,7 @@ export class MySqlGtidSet implements GtidSet {
     if (!(other instanceof MySqlGtidSet)) return false
     return Array.from(other.intervals).every(([source, wanted]) => {
       const own = this.intervals.get(source) ?? []
-      return wanted.every(([first, last]) => own.some((one) => one[0] <= first && last <= one[1]))
+      return wanted.every(([first, last]) => own.some((range) => range[0] <= first && last <= range[1]))
     })
   }
 

@@ -66,7 +66,7 @@ async function* readEvents(
 
 function changesTable(data: EventData, path: Path, dialect: Dialect): boolean {
   const statement = data.kind === 'query' ? parseQueryEvent(data, dialect) : null
-  return statement !== null && computeEffects(statement, () => [path]).some((one) => isSamePath(one.path, path))
+  return statement !== null && computeEffects(statement, () => [path]).some((effect) => isSamePath(effect.path, path))
 }
 
 function isUnnamed(data: EventData, path: Path): boolean {

@@ -36,7 +36,7 @@ export class TableWarnings {
   add(kind: keyof typeof WARNINGS, path: Path): void {
     const table = path.join('.')
     this.log.warn({ table }, WARNINGS[kind])
-    const others = (this.tables.get(kind) ?? []).filter((one) => one !== table)
+    const others = (this.tables.get(kind) ?? []).filter((name) => name !== table)
     this.tables.set(kind, [...others.slice(-MAX_NAMES), table])
   }
 }

@@ -124,7 +124,7 @@ async function waitFor(isDone: () => Promise<boolean>, { signal }: WaitContext, 
 /** Returns a check for whether all currently listed transactions have left the list. */
 async function completionCheck(list: () => Promise<readonly string[]>): Promise<() => Promise<boolean>> {
   const first = new Set(await list())
-  return async () => first.size === 0 || !(await list()).some((one) => first.has(one))
+  return async () => first.size === 0 || !(await list()).some((transaction) => first.has(transaction))
 }
 
 /**

@@ -99,7 +99,7 @@ export class ChunkQuery {
     const cases = this.order.map((_, at) =>
       [...Array.from({ length: at }, (_same, before) => compared('=', before)), compared('>', at)].join(' AND '),
     )
-    return `(${cases.map((one) => `(${one})`).join(' OR ')})`
+    return `(${cases.map((clause) => `(${clause})`).join(' OR ')})`
   }
 
   private from(conditions: readonly string[]): string {

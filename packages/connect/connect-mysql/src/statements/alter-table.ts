@@ -131,7 +131,7 @@ function add(draft: Draft, from: Tokens): void {
   if (!namesColumn(from)) return
   const isForNew = skipColumn(from)
   const group = from.group()
-  for (const part of group === null ? [from] : splitAtCommas(group).map((one) => new Tokens(one))) {
+  for (const part of group === null ? [from] : splitAtCommas(group).map((definition) => new Tokens(definition))) {
     if (isForNew && draft.names.has(part.next?.text.toLowerCase() ?? '')) continue
     if (group === null) addColumn(draft, part)
     else add(draft, part)

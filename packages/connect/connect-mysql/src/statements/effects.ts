@@ -88,7 +88,7 @@ function renameEffects(pairs: readonly (readonly [from: Path, to: Path])[]): rea
 
 /** Whether the name first appears as the source of a rename, which means that it had a table before the statement. */
 function isLeftFirst(pairs: readonly (readonly [from: Path, to: Path])[], path: Path): boolean {
-  return pairs.flat().findIndex((one) => isSamePath(one, path)) % 2 === 0
+  return pairs.flat().findIndex((renamed) => isSamePath(renamed, path)) % 2 === 0
 }
 
 function alterEffects({ table, to, clauses }: Extract<Statement, { kind: 'alter' }>): readonly Effect[] {

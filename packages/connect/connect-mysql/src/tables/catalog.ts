@@ -38,7 +38,7 @@ export function isSystem([database]: Path): boolean {
 
 /** The SQL condition that excludes system tables. */
 export const IS_USER_TABLE = `TABLE_SCHEMA NOT IN (${SYSTEM.map((name) => `'${name}'`).join()})`
-const OF_ONE = 'TABLE_SCHEMA = ? AND TABLE_NAME = ?'
+const IS_GIVEN_TABLE = 'TABLE_SCHEMA = ? AND TABLE_NAME = ?'
 
 const columnsOf = (which: string): string => `SELECT TABLE_SCHEMA AS db, TABLE_NAME AS tab, COLUMN_NAME AS name,
   COLUMN_TYPE AS type, CHARACTER_SET_NAME AS charset, IS_NULLABLE AS nullable, COLUMN_DEFAULT AS value, EXTRA AS extra
@@ -61,12 +61,12 @@ export interface CurrentTable {
 }
 
 /** Reads the current structure of all tables, sorted by name, or of only the given table. */
-export async function readTables(database: Database, one?: Path): Promise<readonly CurrentTable[]> {
-  const which = one === undefined ? IS_USER_TABLE : OF_ONE
-  const columns = await database.rows<ColumnRow>(columnsOf(which), one)
-  const keys = await database.rows<KeyRow>(keysOf(which), one)
+export async function readTables(database: Database, onlyTable?: Path): Promise<readonly CurrentTable[]> {
+  const which = onlyTable === undefined ? IS_USER_TABLE : IS_GIVEN_TABLE
+  const columns = await database.rows<ColumnRow>(columnsOf(which), onlyTable)
+  const keys = await database.rows<KeyRow>(keysOf(which), onlyTable)
   const nameOf = ({ db, tab }: ColumnRow | KeyRow | TableRow): string => JSON.stringify([db, tab])
-  const tables = new Map((await database.rows<TableRow>(tablesOf(which), one)).map((row) => [nameOf(row), row]))
+  const tables = new Map((await database.rows<TableRow>(tablesOf(which), onlyTable)).map((row) => [nameOf(row), row]))
   const keysByTable = Map.groupBy(keys, nameOf)
   return Array.from(Map.groupBy(columns, nameOf)).flatMap(([name, rows]) => {
     const table = tables.get(name)
@@ -88,7 +88,7 @@ export async function describeOrder(database: Database, path: Path, names: reado
     readonly type: string
     readonly collation: string | null
   }>(
-    `SELECT COLUMN_NAME AS name, COLUMN_TYPE AS type, COLLATION_NAME AS collation FROM information_schema.COLUMNS WHERE ${OF_ONE}`,
+    `SELECT COLUMN_NAME AS name, COLUMN_TYPE AS type, COLLATION_NAME AS collation FROM information_schema.COLUMNS WHERE ${IS_GIVEN_TABLE}`,
     path,
   )
   const described = names.map((name) => {
@@ -116,14 +116,14 @@ export async function lockMetadata(database: Database, path: Path): Promise<bool
  * from tables.
  */
 async function isViewOrSequence(database: Database, path: Path): Promise<boolean> {
-  const query = `SELECT 1 FROM information_schema.TABLES WHERE ${OF_ONE} AND TABLE_TYPE IN ('VIEW', 'SEQUENCE')`
+  const query = `SELECT 1 FROM information_schema.TABLES WHERE ${IS_GIVEN_TABLE} AND TABLE_TYPE IN ('VIEW', 'SEQUENCE')`
   return (await database.rows(query, path)).length > 0
 }
 
 /** Returns a table's current default character set. For a dropped table, assumes the database's default. */
 export async function tableCharset(database: Database, path: Path): Promise<string> {
   const { collation } = await database.one<{ readonly collation: string | null }>(
-    `SELECT COALESCE((SELECT TABLE_COLLATION FROM information_schema.TABLES WHERE ${OF_ONE}),
+    `SELECT COALESCE((SELECT TABLE_COLLATION FROM information_schema.TABLES WHERE ${IS_GIVEN_TABLE}),
        (SELECT DEFAULT_COLLATION_NAME FROM information_schema.SCHEMATA WHERE SCHEMA_NAME = ?),
        @@GLOBAL.collation_server) AS collation`,
     [...path, path[0]],

@@ -18,7 +18,9 @@ export function visibleMap(map: TableMap, known: TableShape | null): VisibleMap 
     const { name } = column
     if (name === null) return known !== null && at >= known.columns.length && isOfHiddenType(column)
     // A system versioning column is not hidden if the table declares it explicitly.
-    return HASH.test(name) || (VALIDITY.includes(name) && known?.columns.some((one) => one.name === name) !== true)
+    return (
+      HASH.test(name) || (VALIDITY.includes(name) && known?.columns.some((declared) => declared.name === name) !== true)
+    )
   }
   const count = map.columns.findLastIndex((column, at) => !isHidden(column, at)) + 1
   const rowEnd = map.columns.findLastIndex(({ type }, at) => at >= count && type === TYPE.timestamp)

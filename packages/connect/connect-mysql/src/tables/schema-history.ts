@@ -85,7 +85,7 @@ export class SchemaHistory {
     const name = path.join('.')
     const others = this.of(path).filter(({ since }) => !isSameCoordinates(since, version.since))
     const later = others.filter(({ since }) => !isReached(since, version.since))
-    const versions = [...others.filter((one) => !later.includes(one)), version, ...later]
+    const versions = [...others.filter((other) => !later.includes(other)), version, ...later]
     while (versions.length > MAX_VERSIONS || (versions.length > 1 && JSON.stringify(versions).length > MAX_BYTES))
       versions.shift()
     this.tables.set(name, versions)
@@ -120,7 +120,8 @@ export class SchemaHistory {
    */
   beginGtids(coordinates: BinlogCoordinates): void {
     const isEarlier = ({ since }: Version): boolean => since.gtids === null && isReached(since, coordinates)
-    const counted = (one: Version): Version => (isEarlier(one) ? { ...one, since: { ...one.since, gtids: '' } } : one)
+    const counted = (version: Version): Version =>
+      isEarlier(version) ? { ...version, since: { ...version.since, gtids: '' } } : version
     for (const [name, versions] of this.tables) {
       if (!versions.some(isEarlier)) continue
       this.tables.set(name, versions.map(counted))

@@ -108,7 +108,9 @@ export function resolveShape(
     const column = isJsonText ? { ...written, type: 'longtext', charset: 'utf8mb4' } : withUtcDefault(written, current)
     const inCatalog = current?.columns.find(({ name }) => name === column.name)?.charset
     // Ignore unknown names: MariaDB collations such as `uca1400_ai_ci` do not start with a character set.
-    const named = [column.charset, inCatalog, shape.charset].find((one) => typeof one === 'string' && charsets.has(one))
+    const named = [column.charset, inCatalog, shape.charset].find(
+      (candidate) => typeof candidate === 'string' && charsets.has(candidate),
+    )
     const isKnown = mapped !== undefined && mapped.collation !== null
     const name = isKnown ? textCharset(mapped, charsets) : (named ?? current?.charset ?? charsets.standard)
     const charset = TEXT.test(parseType(column.type).name) && name !== 'binary' ? name : null

@@ -122,7 +122,7 @@ export class TableVersions {
     const current = await this.deps.current(path)
     const isKnown = last?.isExpected === true && last.columns.length > 0
     const expected = isKnown ? resolveShape(last, map, { charsets, current }) : null
-    const others = [current, expected, ...known.toReversed()].filter((one) => one !== null)
+    const others = [current, expected, ...known.toReversed()].filter((candidate) => candidate !== null)
     const found = candidates(current, expected, map).find(isFit) ?? shapeFromTableMap(map, others, charsets)
     if (found === null) throw unknownVersion(path)
     this.add(path, found, last?.isExpected === true && last.isGone !== true ? last.since : coordinates)

@@ -111,7 +111,7 @@ export class DeferredKeys {
     if (table.events !== events) forget(table)
     table.events = events
     if (this.bytes > MAX_BYTES) {
-      for (const one of this.written.values()) forget(one)
+      for (const tracked of this.written.values()) forget(tracked)
       this.bytes = 0
     }
     return table
@@ -119,7 +119,7 @@ export class DeferredKeys {
 
   private remove(table: WrittenTable, key: string, row: Row): WrittenKey {
     const written = this.writtenKey(table, key)
-    const at = written.rows.findIndex((one) => isDeepStrictEqual(one, row))
+    const at = written.rows.findIndex((candidate) => isDeepStrictEqual(candidate, row))
     if (at >= 0) written.rows.splice(at, 1)
     else written.isComplete = true
     return written

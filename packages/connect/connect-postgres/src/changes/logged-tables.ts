@@ -144,7 +144,7 @@ export class LoggedTables {
     const hasDeferrableKey =
       table.hasDeferrableKey === true &&
       table.key.length > 0 &&
-      table.key.every((name) => own.keyColumns.some((one) => one.name === name))
+      table.key.every((name) => own.keyColumns.some((column) => column.name === name))
     const names = table.columns.map(({ name }) => name)
     const deferrableKey = hasDeferrableKey ? textReader(names, table.key) : null
     return { path: logged.path, events: own, rows, deferrableKey, labels: new EnumLabels(table.columns) }

@@ -125,7 +125,7 @@ export class OwnPublications {
     try {
       if (await this.assign(sql, all)) return all.filter(isAdded)
       const assigned: Placement[] = []
-      for (const one of all) if (await this.assign(sql, [one])) assigned.push(one)
+      for (const table of all) if (await this.assign(sql, [table])) assigned.push(table)
       return assigned.filter(isAdded)
     } catch (error) {
       throw withAdvice(error)
@@ -150,7 +150,7 @@ export class OwnPublications {
 
   /** Records that the rows of these tables are in the topics. */
   async markRead(sql: Client, ids: readonly number[]): Promise<void> {
-    await changeUnread(sql, this.names[0], (unread) => unread.filter((one) => !ids.includes(one)))
+    await changeUnread(sql, this.names[0], (unread) => unread.filter((id) => !ids.includes(id)))
   }
 }
 
@@ -202,7 +202,7 @@ export function withAdvice(error: unknown): unknown {
 async function moveTables(sql: Client, tables: readonly Placement[]): Promise<void> {
   const moved = tables.filter(({ present, wanted }) => present !== wanted)
   const changes = (what: 'ADD' | 'DROP', of: 'present' | 'wanted'): readonly string[] =>
-    [...Map.groupBy(moved, (one) => one[of])].flatMap(([name, own]) =>
+    [...Map.groupBy(moved, (table) => table[of])].flatMap(([name, own]) =>
       name === null
         ? []
         : [`ALTER PUBLICATION ${escapeIdentifier(name)} ${what} TABLE ${own.map(fromClause).join(', ')}`],

@@ -159,7 +159,7 @@ async function hasLeft(
     types: { getTypeParser: () => String },
   }
   const { rows } = await replication.query<[string, string]>(query)
-  const line = (rows[0]?.[1] ?? '').split('\n').find((one) => Number.parseInt(one, 10) === timeline)
+  const line = (rows[0]?.[1] ?? '').split('\n').find((candidate) => Number.parseInt(candidate, 10) === timeline)
   const [, end] = /^\s*\d+\s+([\dA-F]+\/[\dA-F]+)/i.exec(line ?? '') ?? []
   return end === undefined || parseLsn(end) < committed
 }

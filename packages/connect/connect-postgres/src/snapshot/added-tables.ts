@@ -182,12 +182,13 @@ export class AddedTables {
     const { own } = publications
     if (own === null) return []
     const isRead = ({ id, present, wanted }: Placement): boolean =>
-      present === wanted && this.unconfirmed.some((one) => one.id === id)
+      present === wanted && this.unconfirmed.some((pending) => pending.id === id)
     const misplaced = all.filter((table) => !isRead(table))
     const tables = misplaced.filter((table) => this.needsRows(table, own.names[0]))
     for (const table of misplaced)
       if (!tables.includes(table) && this.isDue(table.id)) await this.attempt(table, () => own.assign(sql, [table]))
-    if (!this.hasSearched) this.oldSignals = tables.find((one) => this.isForSignals(one) && this.isOld(one))?.id ?? null
+    if (!this.hasSearched)
+      this.oldSignals = tables.find((table) => this.isForSignals(table) && this.isOld(table))?.id ?? null
     this.hasSearched = true
     return tables
   }
@@ -197,7 +198,7 @@ export class AddedTables {
    * others.
    */
   private inOrder(unread: readonly UnreadTable[]): UnreadTable[] {
-    const named = unread.map((one) => ({ ...one, path: one.table.path }))
+    const named = unread.map((entry) => ({ ...entry, path: entry.table.path }))
     return this.foreignKeys
       .parentsFirst(inSnapshotOrder(named, this.deps.context.config), ({ table }) => table.id)
       .toSorted((one, other) => Number(this.isForSignals(one)) - Number(this.isForSignals(other)))

@@ -40,7 +40,7 @@ export class ChunkQuery {
 
   private from(conditions: readonly string[]): string {
     const { filter } = this.request.table
-    const all = [whereClause(this.published), filter].flatMap((one) => (one === null ? [] : `(${one})`))
+    const all = [whereClause(this.published), filter].flatMap((clause) => (clause === null ? [] : `(${clause})`))
     return `FROM ${fromClause(this.published)} WHERE ${[...all, ...conditions].join(' AND ')}`
   }
 }

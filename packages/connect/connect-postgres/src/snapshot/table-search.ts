@@ -95,7 +95,7 @@ export class TableSearch {
     if (own !== null) {
       // Unpublished tables are either in `wanted` already, or will be published by the next search.
       const published = lacking.filter(({ isPublished }) => isPublished)
-      return [...published, ...wanted].map((table) => this.ofOwn(own, table))
+      return [...published, ...wanted].map((table) => this.toUnreadTable(own, table))
     }
     const isReadable = (table: CurrentTable): boolean => table.isPublished || this.mayPublish(table)
     const left = lacking.filter((table) => !isReadable(table) && this.topics.hasOther(tableKey(table.path), table.id))
@@ -105,7 +105,7 @@ export class TableSearch {
       .map((table) => ({ table, publish: table.isPublished ? null : () => this.add(table) }))
   }
 
-  private ofOwn(own: OwnPublications, table: Placement | CurrentTable): UnreadTable {
+  private toUnreadTable(own: OwnPublications, table: Placement | CurrentTable): UnreadTable {
     const { context, events, sql, warnings } = this.deps
     const misplaced = 'wanted' in table ? [table] : []
     const [whole, inserts] = own.names

@@ -146,9 +146,9 @@ function zonedTimestamp(_: PostgresConfig, modifier: number): ColumnType {
 
 function interval(config: PostgresConfig): ColumnType {
   if (config['interval.handling.mode'] === 'string')
-    return convertedType({ schema: text('io.debezium.time.Interval'), convert: values.intervalText }, (one) => one)
+    return convertedType({ schema: text('io.debezium.time.Interval'), convert: values.intervalText }, (raw) => raw)
   const schema = logical('int64', 'io.debezium.time.MicroDuration')
-  return convertedType({ schema, convert: values.intervalMicros }, (one) => one)
+  return convertedType({ schema, convert: values.intervalMicros }, (raw) => raw)
 }
 
 const JSON_TEXT = text('io.debezium.data.Json')
@@ -190,7 +190,7 @@ const TYPES: Readonly<Record<string, (config: PostgresConfig, modifier: number) 
   bytea,
   date,
   time,
-  timetz: () => convertedType({ schema: ZONED_TIME, convert: values.zonedTime }, (one) => one),
+  timetz: () => convertedType({ schema: ZONED_TIME, convert: values.zonedTime }, (raw) => raw),
   timestamp,
   timestamptz: zonedTimestamp,
   interval,
@@ -200,7 +200,7 @@ const TYPES: Readonly<Record<string, (config: PostgresConfig, modifier: number) 
   ...Object.fromEntries(
     Object.entries(GEOMETRY).map(([name, { schema, read }]) => [
       name,
-      () => convertedType({ schema, convert: read }, (one) => one),
+      () => convertedType({ schema, convert: read }, (raw) => raw),
     ]),
   ),
 }
@@ -209,9 +209,9 @@ function arrayType({ schema, read }: ColumnType, { delimiter }: PostgresType): C
   return {
     schema: Object.freeze({ type: 'array', values: Object.freeze({ ...schema, optional: true }) }),
     read: (bytes, start, end) =>
-      values.parseArray(values.readText(bytes, start, end), delimiter).map((one) => {
-        if (one === null) return null
-        const own = Buffer.from(one)
+      values.parseArray(values.readText(bytes, start, end), delimiter).map((element) => {
+        if (element === null) return null
+        const own = Buffer.from(element)
         return read(own, 0, own.length)
       }),
   }

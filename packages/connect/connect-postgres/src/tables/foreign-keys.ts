@@ -62,7 +62,8 @@ export class ForeignKeys {
 
   private withAncestors(id: number, follows: KeyFilter): ReadonlySet<number> {
     const found = new Set([id])
-    for (const one of found) for (const key of this.byChild.get(one) ?? []) if (follows(key)) found.add(key.parent)
+    for (const tableId of found)
+      for (const key of this.byChild.get(tableId) ?? []) if (follows(key)) found.add(key.parent)
     return found
   }
 }

@@ -49,7 +49,7 @@ export class TableWarnings {
   /** Sets the list of replacement tables that are not published, and warns about new entries. */
   unpublished(tables: readonly string[]): void {
     const known = new Set(this.missing)
-    for (const table of tables.filter((one) => !known.has(one)))
+    for (const table of tables.filter((name) => !known.has(name)))
       this.log.warn(
         { table },
         'a table was replaced by one that is not in the publication; its rows and changes come after ALTER PUBLICATION … ADD TABLE',
@@ -59,7 +59,7 @@ export class TableWarnings {
 
   private stay(names: readonly string[], table: string, what: string): readonly string[] {
     this.log.warn({ table }, `${what}; with skipped.operations=none the topic gets a truncate event in this case`)
-    return [table, ...names.filter((one) => one !== table).slice(0, MAX_NAMES)]
+    return [table, ...names.filter((name) => name !== table).slice(0, MAX_NAMES)]
   }
 }
 

@@ -143,7 +143,7 @@ export class TopicTables {
       const entry = partitions.length === 0 ? undefined : this.entries.get(tableKey(path))
       if (entry?.[0] !== id) return []
       const known = new Set(entry)
-      return partitions.filter((one) => !known.has(one))
+      return partitions.filter((partition) => !known.has(partition))
     })
   }
 
@@ -185,9 +185,9 @@ export class TopicTables {
   private comparePartitions(table: CurrentTable, [id, ...known]: Entry, options: PartitionOptions): boolean {
     const name = tableKey(table.path)
     const present = new Set(table.partitions)
-    const isShrunk = known.some((one) => !present.has(one))
+    const isShrunk = known.some((partition) => !present.has(partition))
     if (isShrunk && options.hasTruncations) this.release(name)
-    else if (table.partitions.some((one) => options.filled.has(one))) this.set(name, [0])
+    else if (table.partitions.some((partition) => options.filled.has(partition))) this.set(name, [0])
     else if (isShrunk || known.length !== present.size) this.set(name, [id, ...table.partitions])
     return isShrunk && !options.hasTruncations
   }

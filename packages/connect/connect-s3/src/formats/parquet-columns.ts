@@ -26,7 +26,7 @@ export function toSchemaElements(name: string, schema: Schema): readonly SchemaE
       if (fields.length === 0) throw new Error(`Parquet cannot store the struct "${name}", which has no fields.`)
       return [
         { ...own, num_children: fields.length },
-        ...fields.flatMap((one) => toSchemaElements(one.name, one.schema)),
+        ...fields.flatMap((field) => toSchemaElements(field.name, field.schema)),
       ]
     }
     case 'array':

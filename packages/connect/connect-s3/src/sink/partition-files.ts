@@ -158,8 +158,8 @@ export class PartitionFiles {
   /** Called when the group has committed this offset. */
   commit(offset: number): void {
     this.committedUpTo = offset
-    for (const one of this.waiting) if (one.offset <= offset) one.resolve()
-    this.waiting = this.waiting.filter((one) => one.offset > offset)
+    for (const waiter of this.waiting) if (waiter.offset <= offset) waiter.resolve()
+    this.waiting = this.waiting.filter((waiter) => waiter.offset > offset)
   }
 
   /**
@@ -193,7 +193,7 @@ export class PartitionFiles {
     const objects = this.openObjects
     this.next = this.open?.from ?? this.next
     this.open = null
-    await Promise.allSettled(objects.map((one) => one.abort()))
+    await Promise.allSettled(objects.map((object) => object.abort()))
   }
 
   private isKeyOnly(record: SinkRecord): boolean {
@@ -208,7 +208,7 @@ export class PartitionFiles {
   private store(open: Generation, { path }: Directory, record: SinkRecord): void {
     const parts = this.splitRecord(open, path, record)
     const objects = open.directories.get(path) ?? []
-    const known = objects.find((one) => one.takes(parts))
+    const known = objects.find((object) => object.takes(parts))
     const own = known ?? this.begin(open, path, { parts, record })
     own.add(parts, record.offset)
     if (known === undefined) open.directories.set(path, [...objects, own])
@@ -275,10 +275,10 @@ export class PartitionFiles {
 }
 
 async function finish(objects: readonly RecordObjects[], untilPublishable: Promise<void> | null): Promise<void> {
-  const results = await Promise.allSettled(objects.map((one) => one.finish(untilPublishable)))
-  const failed = results.find((one) => one.status === 'rejected')
+  const results = await Promise.allSettled(objects.map((object) => object.finish(untilPublishable)))
+  const failed = results.find((result) => result.status === 'rejected')
   if (failed === undefined) return
-  await Promise.allSettled(objects.map((one) => one.abort()))
+  await Promise.allSettled(objects.map((object) => object.abort()))
   throw failed.reason
 }
 

@@ -81,8 +81,8 @@ function readField(record: unknown, name: string): unknown {
 /** Returns the schema of the field that `readField` would read. */
 function fieldSchema(record: Schema | null, name: string): Schema | undefined {
   const of = (schema: Schema | undefined, part: string): Schema | undefined =>
-    schema?.fields?.find((one) => one.name === part)?.schema ?? schema?.values
-  const whole = record?.fields?.find((one) => one.name === name)?.schema
+    schema?.fields?.find((field) => field.name === part)?.schema ?? schema?.values
+  const whole = record?.fields?.find((field) => field.name === name)?.schema
   return whole ?? name.split('.').reduce(of, record ?? undefined)
 }
 

@@ -40,11 +40,11 @@ export class RecordObjects {
   async finish(untilPublishable: Promise<void> | null): Promise<void> {
     const [first, ...others] = this.writers
     if (others.length === 0) return first?.finish(untilPublishable)
-    const beside = Promise.all(others.map((one) => one.finish(untilPublishable))).then(() => undefined)
+    const beside = Promise.all(others.map((writer) => writer.finish(untilPublishable))).then(() => undefined)
     await Promise.all([beside, first?.finish(beside)])
   }
 
   async abort(): Promise<void> {
-    await Promise.allSettled(this.writers.map((one) => one.abort()))
+    await Promise.allSettled(this.writers.map((writer) => writer.abort()))
   }
 }

@@ -241,7 +241,7 @@ class S3SinkTask implements SinkTask<SinkConfig> {
   private sendLargest(): boolean {
     const all = [...this.files.values()]
     const objects = all.flatMap(({ openObjects }) => openObjects).filter(({ bytes }) => bytes >= MIN_PART_BYTES)
-    if (objects.toSorted((a, b) => b.bytes - a.bytes).some((one) => one.shrink())) return true
+    if (objects.toSorted((a, b) => b.bytes - a.bytes).some((object) => object.shrink())) return true
     // Buffers that are too small for a part can only be sent as whole objects.
     const bytesOf = (files: PartitionFiles): number => files.openObjects.reduce((sum, { bytes }) => sum + bytes, 0)
     const ready = all.filter((files) => files.isCommitted && files.openObjects.length > 0)
@@ -308,7 +308,7 @@ async function abortIncompleteUploads(
   const location = { Bucket, ...(root !== '' && { Prefix: root + slash }) }
   for await (const { Key = '', UploadId } of incompleteUploads(client, location)) {
     const name = Key.slice(Key.lastIndexOf(slash) + slash.length)
-    if (!own.has(name.slice(0, name.lastIndexOf(plus))) || !endings.some((one) => name.endsWith(one))) continue
+    if (!own.has(name.slice(0, name.lastIndexOf(plus))) || !endings.some((ending) => name.endsWith(ending))) continue
     await abortUpload(client, { Bucket, Key, UploadId })
     log.info({ key: Key }, 'incomplete upload of an earlier task removed')
   }

@@ -51,7 +51,8 @@ export function project({ schema, value }: Data, to: Schema): unknown {
     throw new Error(`the versions of its schema have different types, ${schema.name} and ${to.name}`)
   if (to.type === 'struct') return projectStruct(schema, value as Readonly<Record<string, unknown>>, to)
   const [from, items] = [schema.values as Schema, to.values as Schema]
-  if (to.type === 'array') return (value as unknown[]).map((one) => project({ schema: from, value: one }, items))
+  if (to.type === 'array')
+    return (value as unknown[]).map((element) => project({ schema: from, value: element }, items))
   if (to.type !== 'map') return value
   const entries = value instanceof Map ? [...(value as Map<unknown, unknown>)] : Object.entries(value)
   return new Map(entries.map(([key, one]) => [key, project({ schema: from, value: one }, items)]))

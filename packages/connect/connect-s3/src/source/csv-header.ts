@@ -57,7 +57,7 @@ function firstLines(text: string): string[] {
 
 /** The separator that yields the most columns. A comma wins a tie. */
 function detectSeparator(header: string, row: string | undefined): string {
-  const count = (line: string, one: string): number => line.split(one).length - 1
+  const count = (line: string, separator: string): number => line.split(separator).length - 1
   const found = SEPARATORS.map((one) => ({ one, columns: count(header, one) })).filter(({ columns }) => columns > 0)
   const fitting = found.filter(
     ({ one, columns }) =>

@@ -29,11 +29,11 @@ export class ObjectFiles {
     const { keys, headers } = await listSidecars(this.client, this.config, object)
     const metadata: ObjectMetadata = { offsets: '', topicId: '' }
     const isOfSink = object.origin !== null
-    const read = (one: ListedObject, format: string | null, own = { ...metadata }) =>
-      chooseReader(format, one.key)(this.toObjectFile(one, { isOfSink, metadata: own }))
+    const read = (listed: ListedObject, format: string | null, own = { ...metadata }) =>
+      chooseReader(format, listed.key)(this.toObjectFile(listed, { isOfSink, metadata: own }))
     const values = read(object, this.config['format.class'], metadata)
-    const beside = (one: ListedObject) =>
-      fileExtension(one.key) === 'parquet' ? unwrapAll(read(one, null)) : read(one, null)
+    const beside = (listed: ListedObject) =>
+      fileExtension(listed.key) === 'parquet' ? unwrapAll(read(listed, null)) : read(listed, null)
     const records = readRecords(values, { keys: keys && beside(keys), headers: headers && beside(headers) })
     const { 's3.bucket.name': bucket, 'directory.delim': slash } = this.config
     const location = formatLocation(bucket, object.key.slice(0, object.key.lastIndexOf(slash) + slash.length))

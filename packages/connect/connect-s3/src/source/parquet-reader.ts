@@ -41,7 +41,7 @@ const PARSERS = {
 
 /** Reads Parquet files, one row group at a time. */
 export const readParquet: Reader = async function* (object) {
-  const metadata = withUsualForms(withRawDecimals(await readMetadata(object)))
+  const metadata = withReadableAnnotations(withRawDecimals(await readMetadata(object)))
   const schema = fileSchema(metadata)
   const offsets = metadata.key_value_metadata?.find(({ key }) => key === OFFSETS)?.value
   if (offsets !== undefined) object.reportOffsets(offsets)
@@ -136,7 +136,7 @@ function withRawDecimals(metadata: FileMetaData): FileMetaData {
  * It recognizes lists and maps only by the older `converted_type` annotation. It also misreads legacy lists whose
  * repeated group is the item itself. Those are read as plain groups, and {@link fromParquet} extracts the items.
  */
-function withUsualForms(metadata: FileMetaData): FileMetaData {
+function withReadableAnnotations(metadata: FileMetaData): FileMetaData {
   const schema = metadata.schema.map((element, at): SchemaElement => {
     const { converted_type: _, ...rest } = element
     const { logical_type: __, ...plain } = rest
@@ -258,15 +258,15 @@ function fromParquet(schema: Schema, value: unknown): unknown {
     case 'struct': {
       const row = value as Readonly<Record<string, unknown>>
       return Object.fromEntries(
-        (schema.fields ?? []).map((one) => [one.name, fromParquet(one.schema, row[escapeName(one.name)])]),
+        (schema.fields ?? []).map((field) => [field.name, fromParquet(field.schema, row[escapeName(field.name)])]),
       )
     }
     case 'array':
-      return groupItems(value as readonly unknown[] | object).map((one) => fromParquet(schema.values as Schema, one))
+      return groupItems(value as readonly unknown[] | object).map((item) => fromParquet(schema.values as Schema, item))
     case 'map': {
       const [keys, values] = [schema.keys as Schema, schema.values as Schema]
       const entries = groupItems(value) as readonly { readonly key: unknown; readonly value: unknown }[]
-      return new Map(entries.map((one) => [fromParquet(keys, one.key), fromParquet(values, one.value)]))
+      return new Map(entries.map((entry) => [fromParquet(keys, entry.key), fromParquet(values, entry.value)]))
     }
     case 'int64':
       return narrowInteger(value as bigint)

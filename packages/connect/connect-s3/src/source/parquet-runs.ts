@@ -13,7 +13,7 @@ export interface Runs {
 }
 
 /** Writers may pad the last run with this many values. */
-const MAX_FILLED = 512
+const MAX_PADDING = 512
 
 /**
  * Validates run-length encoded levels or dictionary indexes. Returns their end position, and how many values equal
@@ -30,7 +30,7 @@ export function checkRuns(bytes: Uint8Array, { at, width, count, length, wanted 
     const run = isPacked ? (head >> 1) << 3 : head >>> 1
     // A repeated or zero-width run can declare any number of values in a few bytes.
     const isUnlimited = !isPacked || width === 0
-    if (run < 0 || (isUnlimited && run > count - seen + MAX_FILLED))
+    if (run < 0 || (isUnlimited && run > count - seen + MAX_PADDING))
       throw new Error('a run of equal values is longer than its page')
     const used = Math.min(run, count - seen)
     if (isPacked) {

@@ -160,7 +160,7 @@ class S3SourceTask implements SourceTask<SourceConfig> {
   private warnOfTombstones(keys: ReadonlySet<string>): void {
     const { mode, 'directory.delim': slash } = this.context.config
     if (mode === 'GENERIC' || this.hasWarnedOfTombstones) return
-    const key = [...keys].find((one) => one.includes('.keys.') && one.split(slash).at(-2) === 'tombstone')
+    const key = [...keys].find((name) => name.includes('.keys.') && name.split(slash).at(-2) === 'tombstone')
     if (key === undefined) return
     this.hasWarnedOfTombstones = true
     const fix = 'back up the topic with behavior.on.null.values=keep'
@@ -204,10 +204,10 @@ class S3SourceTask implements SourceTask<SourceConfig> {
   private async earliest(): Promise<OpenObject> {
     for (;;) {
       let first = this.open[0] as OpenObject
-      for (const one of this.open) {
-        this.reading = one.found
-        await one.peek()
-        if (one.offset < first.offset) first = one
+      for (const object of this.open) {
+        this.reading = object.found
+        await object.peek()
+        if (object.offset < first.offset) first = object
       }
       this.reading = first.found
       const next = this.queue[this.open.length]
@@ -266,7 +266,7 @@ class S3SourceTask implements SourceTask<SourceConfig> {
   private async closeAll(): Promise<void> {
     const { open } = this
     this.open = []
-    await Promise.all(open.map((one) => one.close()))
+    await Promise.all(open.map((object) => object.close()))
   }
 
   /** Handles an error from reading an object. After a network failure, the objects are reopened. */

@@ -95,7 +95,7 @@ export function toAvro(schema: Schema, given: unknown, nullOptions: NullOptions)
   if (value === null || value === undefined) return null
   if (schema === JSON_TEXT) return anyJson(value)
   if (schema.type === 'array')
-    return (value as unknown[]).map((one) => toAvro(schema.values as Schema, one, nullOptions))
+    return (value as unknown[]).map((element) => toAvro(schema.values as Schema, element, nullOptions))
   if (schema.type === 'struct') {
     const { fields = [] } = schema
     const names = avroFieldNames(fields)
@@ -119,10 +119,10 @@ export function toAvro(schema: Schema, given: unknown, nullOptions: NullOptions)
 /** Converts a value that avsc has decoded to a Connect value. */
 export function fromAvro(schema: Schema, value: unknown): unknown {
   if (value === null || value === undefined) return null
-  if (schema.type === 'array') return (value as unknown[]).map((one) => fromAvro(schema.values as Schema, one))
+  if (schema.type === 'array') return (value as unknown[]).map((element) => fromAvro(schema.values as Schema, element))
   if (schema.type === 'map') {
     const entries = Array.isArray(value)
-      ? (value as { key: unknown; value: unknown }[]).map((one) => [one.key, one.value] as const)
+      ? (value as { key: unknown; value: unknown }[]).map((entry) => [entry.key, entry.value] as const)
       : Object.entries(value)
     return new Map(
       entries.map(([key, one]) => [fromAvro(schema.keys as Schema, key), fromAvro(schema.values as Schema, one)]),

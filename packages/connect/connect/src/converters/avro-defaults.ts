@@ -26,16 +26,16 @@ function defaultValue(schema: Schema, json: unknown): unknown {
   const [first] = fields
   // A union's default is a value of its first type.
   if (isUnionSchema(schema) && first !== undefined) return { [first.name]: defaultValue(first.schema, json) }
-  const part = (own: Schema | undefined, one: unknown): unknown => defaultValue(own as Schema, one)
+  const part = (own: Schema | undefined, item: unknown): unknown => defaultValue(own as Schema, item)
   if (Array.isArray(json)) {
-    if (type === 'array') return json.map((one) => part(values, one))
+    if (type === 'array') return json.map((item) => part(values, item))
     const entries = json as ({ readonly key?: unknown; readonly value?: unknown } | null)[]
-    if (type === 'map') return new Map(entries.map((one) => [part(keys, one?.key), part(values, one?.value)]))
+    if (type === 'map') return new Map(entries.map((entry) => [part(keys, entry?.key), part(values, entry?.value)]))
   } else if (typeof json === 'object') {
     const parts = new Map(Object.entries(json))
     if (type === 'map') return new Map(Array.from(parts, ([key, one]) => [key, part(values, one)]))
     if (type === 'struct')
-      return Object.fromEntries(fields.map((one) => [one.name, part(one.schema, parts.get(one.name))]))
+      return Object.fromEntries(fields.map((field) => [field.name, part(field.schema, parts.get(field.name))]))
   }
   if (type === 'bytes' && typeof json !== 'string') throw new DataError('the default of bytes is not a string')
   return decodeValue(schema, type === 'bytes' ? Buffer.from(json as string, 'latin1').toString('base64') : json)

@@ -25,7 +25,7 @@ export function withLegacyDefault(
   const { type, default: json = null } = field
   if (json === null || !isContainer(schema) || FORMAT in field) return null
   // Only Confluent's converter writes `connect.default`, so such a field is never in the legacy format.
-  if ([type].flat().some((one) => Object.hasOwn(one as object, 'connect.default'))) return null
+  if ([type].flat().some((branch) => Object.hasOwn(branch as object, 'connect.default'))) return null
   const value = unlessInvalid(() => decodeValue(schema, json))
   return value !== null && isLegacyForm(schema, value, json) ? Object.freeze({ ...schema, default: value }) : null
 }
@@ -36,7 +36,7 @@ function isContainer({ type }: Schema): boolean {
 
 function isLegacyForm(schema: Schema, value: unknown, json: unknown): boolean {
   const legacy = unlessInvalid(() => encodeValue(schema, value))
-  const given = JSON.stringify(json, (_, one: unknown) => (one instanceof LongNumber ? Number(one.text) : one))
+  const given = JSON.stringify(json, (_, item: unknown) => (item instanceof LongNumber ? Number(item.text) : item))
   return legacy !== null && isDeepStrictEqual(parseWithoutNulls(legacy), parseWithoutNulls(given))
 }
 
@@ -45,7 +45,7 @@ function isLegacyForm(schema: Schema, value: unknown, json: unknown): boolean {
  * Avro does not allow.
  */
 function parseWithoutNulls(text: string): unknown {
-  return JSON.parse(text, (_, one: unknown) => one ?? undefined)
+  return JSON.parse(text, (_, item: unknown) => item ?? undefined)
 }
 
 function unlessInvalid<T>(convert: () => T): T | null {

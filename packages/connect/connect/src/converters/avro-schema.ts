@@ -183,7 +183,7 @@ function layout({ type, name, parameters, fields, keys, values }: Schema): unkno
     type,
     name,
     parameters?.['scale'],
-    fields?.map((one) => [one.name, part(one.schema)]),
+    fields?.map((field) => [field.name, part(field.schema)]),
     part(keys),
     part(values),
   ]
@@ -212,8 +212,8 @@ function fieldType(schema: Schema, names: NamingContext): { readonly type: AvroS
 function defaultJson(schema: Schema, value: unknown, names: NamingContext): unknown {
   if (value === null || value === undefined) return null
   const { type, fields = [], keys, values } = schema
-  const part = (own: Schema | undefined, one: unknown): unknown => defaultJson(own as Schema, one, names)
-  if (type === 'array') return (value as unknown[]).map((one) => part(values, one))
+  const part = (own: Schema | undefined, item: unknown): unknown => defaultJson(own as Schema, item, names)
+  if (type === 'array') return (value as unknown[]).map((item) => part(values, item))
   if (type === 'struct') {
     const [avroNames, struct] = [names.fields(fields), value as Record<string, unknown>]
     return Object.fromEntries(
@@ -276,12 +276,12 @@ export function fromAvroSchema(avro: AvroSchema, known = new Map<string, Schema>
 function connectSchema(avro: AvroSchema, known: NamedTypes, namespace: string): Schema {
   if (typeof avro === 'string') return namedSchema(avro, known, namespace)
   if (!isUnion(avro)) return Object.freeze({ ...schemaOfType(avro, known, namespace), ...readMetadata(avro) })
-  const branches = avro.filter((one) => one !== 'null')
+  const branches = avro.filter((branch) => branch !== 'null')
   const [only] = branches
   if (branches.length === 1 && only !== undefined)
     return Object.freeze({ ...connectSchema(only, known, namespace), optional: true })
-  const names = branches.map((one) => typeName(one, namespace))
-  const types = branches.map((one) => connectSchema(one, known, namespace))
+  const names = branches.map((branch) => typeName(branch, namespace))
+  const types = branches.map((branch) => connectSchema(branch, known, namespace))
   return unionSchema(types, names, branches.length < avro.length)
 }
 
@@ -338,7 +338,7 @@ function schemaOfType(avro: AvroType, known: NamedTypes, namespace: string): Sch
   if (type === 'bytes') return bytesSchema(avro)
   // Ignore a logical type that does not match its underlying type.
   const logical = Object.keys(LOGICAL).find(
-    (one) => one !== DECIMAL && LOGICAL[one] === logicalType && /^(?:int|long)$/.test(type),
+    (candidate) => candidate !== DECIMAL && LOGICAL[candidate] === logicalType && /^(?:int|long)$/.test(type),
   )
   return { ...namedSchema(type, known, namespace), ...(logical !== undefined && { name: logical, version: 1 }) }
 }

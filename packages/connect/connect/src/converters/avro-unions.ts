@@ -19,7 +19,7 @@ export const RECURSIVE: Schema = Object.freeze({ type: 'string', name: 'millrace
 export function unionSchema(types: readonly Schema[], names: readonly string[], optional: boolean): Schema {
   const simple = names.map(simpleName)
   const fields = types.map((type, at) => ({
-    name: (simple.filter((one) => one === simple[at]).length > 1 ? names : simple)[at] as string,
+    name: (simple.filter((other) => other === simple[at]).length > 1 ? names : simple)[at] as string,
     schema: Object.freeze({ ...type, optional: true }),
   }))
   return Object.freeze({ type: 'struct', name: UNION, fields, ...(optional && { optional: true }) })

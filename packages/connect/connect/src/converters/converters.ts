@@ -74,7 +74,7 @@ export const CONVERTER_CLASSES: readonly ConverterClass[] = [
 
 /** Finds a converter class by its fully qualified or simple name. */
 export function findConverter(name: string): ConverterClass | null {
-  return CONVERTER_CLASSES.find((one) => one.name === name || one.name.endsWith(`.${name}`)) ?? null
+  return CONVERTER_CLASSES.find((converter) => converter.name === name || converter.name.endsWith(`.${name}`)) ?? null
 }
 
 /**

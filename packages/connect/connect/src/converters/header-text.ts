@@ -123,7 +123,7 @@ function partText(schema: Schema | null, value: unknown): string {
   if (value === null || value === undefined) return 'null'
   if (typeof value === 'string') return schema !== null && isDecimal(schema) ? value : textJson(value)
   if (typeof value !== 'object' || value instanceof Uint8Array) return toText(value, schema)
-  if (Array.isArray(value)) return `[${value.map((one) => partText(schema?.values ?? null, one)).join()}]`
+  if (Array.isArray(value)) return `[${value.map((element) => partText(schema?.values ?? null, element)).join()}]`
   const entries = value instanceof Map ? [...(value as Map<unknown, unknown>)] : Object.entries(value)
   const schemaOf = (key: unknown): Schema | null =>
     schema?.type === 'struct'

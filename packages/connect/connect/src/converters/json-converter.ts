@@ -75,7 +75,7 @@ export class JsonConverter implements Converter {
   }
 
   private decodeKnown(text: string): Data | null {
-    const known = this.prefixes.find((one) => text.startsWith(one.text))
+    const known = this.prefixes.find((prefix) => text.startsWith(prefix.text))
     if (known === undefined) return null
     let payload: unknown
     try {

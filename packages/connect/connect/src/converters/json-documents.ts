@@ -48,7 +48,7 @@ function findDocument(document: JsonDocument, name: string): JsonDocument | unde
   const { content, references } = document
   const base = subschemaId(content)
   if (name === base) return document
-  const url = (one: string): string => URL.parse(one, base)?.href ?? one
+  const url = (reference: string): string => URL.parse(reference, base)?.href ?? reference
   const found = references.get(name)
   if (found !== undefined) return found
   for (const [own, other] of references)

@@ -84,7 +84,7 @@ class SubschemaReader {
     const own = part['connect.type']
     if (type === 'object' || (type === undefined && 'properties' in part)) return this.object(document, part)
     if (type === 'array' || (type === undefined && 'items' in part)) return this.list(document, part)
-    if (Array.isArray(part['enum']) && part['enum'].every((one) => typeof one === 'string'))
+    if (Array.isArray(part['enum']) && part['enum'].every((symbol) => typeof symbol === 'string'))
       return enumSchema(part['enum'])
     if (type === 'number' && part['title'] === DECIMAL) return { type: 'bytes' }
     const known = TYPES[String(type)]
@@ -156,9 +156,11 @@ function mergeAllOf(location: SchemaLocation): MergedSubschema {
   const all = part['allOf']
   if (!Array.isArray(all)) return { document, part, origin }
   const { allOf: _, ...rest } = part
-  const parts = [...all.map((one) => mergeAllOf({ document, part: asSubschema(one) }).part), rest]
-  const properties = Object.assign({}, ...parts.map((one) => asSubschema(one['properties']))) as Subschema
-  const required = parts.flatMap((one) => (Array.isArray(one['required']) ? (one['required'] as string[]) : []))
+  const parts = [...all.map((member) => mergeAllOf({ document, part: asSubschema(member) }).part), rest]
+  const properties = Object.assign({}, ...parts.map((member) => asSubschema(member['properties']))) as Subschema
+  const required = parts.flatMap((member) =>
+    Array.isArray(member['required']) ? (member['required'] as string[]) : [],
+  )
   const whole = Object.assign({}, ...parts) as Subschema
   const hasProperties = Object.keys(properties).length > 0
   return {

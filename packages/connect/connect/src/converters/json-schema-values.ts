@@ -30,7 +30,7 @@ function readWithoutNull(schema: Schema, nullOptions: NullOptions): Read {
   if (type === 'map') return map(schema, nullOptions)
   if (type !== 'array') return (json) => decodeValue(schema, json)
   const { read } = createReader(values as Schema, nullOptions)
-  return (json) => asArray(json).map((one) => read(one))
+  return (json) => asArray(json).map((element) => read(element))
 }
 
 function struct({ fields = [] }: Schema, nullOptions: NullOptions): Read {
@@ -104,7 +104,8 @@ function fits(schema: Schema, json: unknown, fit: Strictness): boolean {
   if (isDecimal(schema) && (typeof json === 'number' || json instanceof LongNumber)) return true
   if (type === 'string' || type === 'bytes' || type === 'boolean')
     return typeof json === (type === 'boolean' ? type : 'string') && isEnumSymbol(schema, json)
-  if (type === 'array') return Array.isArray(json) && json.every((one) => fits(schema.values as Schema, one, fit))
+  if (type === 'array')
+    return Array.isArray(json) && json.every((element) => fits(schema.values as Schema, element, fit))
   if (type === 'map') return hasTextKeys(schema) ? isObject(json) : Array.isArray(json)
   if (type === 'struct') {
     if (!isObject(json)) return false

@@ -95,7 +95,7 @@ export function valueJson(schema: Schema, given: unknown, options: ValueOptions)
       return isOneOf(schema) ? unionJson(schema, value, options) : structJson(schema, value, options)
     case 'array':
       if (!Array.isArray(value)) throw new DataError(`${describeValue(value)} is not a list`)
-      return `[${value.map((one) => valueJson(schema.values as Schema, one, options)).join()}]`
+      return `[${value.map((element) => valueJson(schema.values as Schema, element, options)).join()}]`
     case 'map':
       return mapJson(schema, value, options)
     default:
@@ -134,8 +134,8 @@ function unionJson({ fields = [] }: Schema, value: object, options: ValueOptions
 function mapJson(schema: Schema, value: object, options: ValueOptions): string {
   const { keys, values } = schema as Required<Schema>
   const entries: readonly (readonly [unknown, unknown])[] = value instanceof Map ? [...value] : Object.entries(value)
-  const key = (one: unknown): string => valueJson(keys, one, options)
-  const item = (one: unknown): string => valueJson(values, one, options)
+  const key = (part: unknown): string => valueJson(keys, part, options)
+  const item = (part: unknown): string => valueJson(values, part, options)
   if (hasTextKeys(schema)) return `{${entries.map(([name, one]) => `${key(name)}:${item(one)}`).join()}}`
   return `[${entries.map(([name, one]) => `{"key":${key(name)},"value":${item(one)}}`).join()}]`
 }

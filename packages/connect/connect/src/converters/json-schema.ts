@@ -35,7 +35,7 @@ function schemaFields(schema: Schema): string {
     parts.push(`"keys":${schemaJson(childSchema(schema, keys))}`, `"values":${schemaJson(childSchema(schema, values))}`)
   if (type === 'struct')
     parts.push(
-      `"fields":[${(fields ?? []).map((one) => `{${schemaFields(one.schema)},"field":${textJson(one.name)}}`).join()}]`,
+      `"fields":[${(fields ?? []).map((field) => `{${schemaFields(field.schema)},"field":${textJson(field.name)}}`).join()}]`,
     )
   parts.push(`"optional":${optional}`)
   if (name !== undefined) parts.push(`"name":${textJson(name)}`)

@@ -20,7 +20,7 @@ function findMissingField(own: Schema, registered: Schema, fieldNames: FieldName
   const names = fieldNames(fields)
   for (const [at, { schema }] of fields.entries()) {
     const name = names[at] ?? ''
-    const field = registered.fields?.find((one) => one.name === name)
+    const field = registered.fields?.find((candidate) => candidate.name === name)
     if (field === undefined) return name
     const inner = findMissingField(schema, field.schema, fieldNames)
     if (inner !== null) return `${name}.${inner}`

@@ -271,9 +271,9 @@ function nextNumber(next: () => number): number {
 }
 
 function reservedNumbers({ reserved }: Type): readonly number[] {
-  return ((reserved as Type['reserved'] | undefined) ?? []).flatMap((one) => {
-    if (!Array.isArray(one)) return []
-    const [first = 0, last = first] = one
+  return ((reserved as Type['reserved'] | undefined) ?? []).flatMap((range) => {
+    if (!Array.isArray(range)) return []
+    const [first = 0, last = first] = range
     return Array.from({ length: Math.min(last - first + 1, MAX_RESERVED) }, (_, at) => first + at)
   })
 }

@@ -63,7 +63,7 @@ function valueWriter(schema: Schema, field: Field, nullOptions: WriteOptions): W
   const ofNull = nullOptions.zeroForNullElements ? zero : rejectNullElement
   return (value) => {
     if (!Array.isArray(value)) throw new DataError(`${describeValue(value)} is not a list`)
-    return value.map((one: unknown) => (one === null || one === undefined ? ofNull() : write(one)))
+    return value.map((element: unknown) => (element === null || element === undefined ? ofNull() : write(element)))
   }
 }
 

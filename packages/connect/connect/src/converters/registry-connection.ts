@@ -54,7 +54,7 @@ async function registryConnection(
     })
   const isShared = own[REGISTRY_URL] === shared[REGISTRY_URL]
   const isOverridden = (key: string): boolean =>
-    [CREDENTIALS_KEY, TLS_KEY].some((group) => group.test(key) && keys.some((one) => group.test(one)))
+    [CREDENTIALS_KEY, TLS_KEY].some((group) => group.test(key) && keys.some((ownKey) => group.test(ownKey)))
   const inherited = isShared ? filter(shared, (key) => !isOverridden(key)) : {}
   const settings = { ...inherited, ...own }
   const sources = Object.keys(settings).filter((key) => SOURCE_KEY.test(key))

@@ -78,8 +78,10 @@ export async function runSink<Keys extends ConfigKeys>(
   const sought: SinkOffset[] = []
   const errors = errorHandling(context)
   const own = {
-    pause: (partitions: readonly TopicPartition[]) => partitions.forEach((one) => paused.set(partitionKey(one), one)),
-    resume: (partitions: readonly TopicPartition[]) => partitions.forEach((one) => paused.delete(partitionKey(one))),
+    pause: (partitions: readonly TopicPartition[]) =>
+      partitions.forEach((partition) => paused.set(partitionKey(partition), partition)),
+    resume: (partitions: readonly TopicPartition[]) =>
+      partitions.forEach((partition) => paused.delete(partitionKey(partition))),
     seek: (position: SinkOffset) => void sought.push(position),
     reject: async (record: SinkRecord, error: Error, mode?: FailureMode | null) => {
       errors.skipOrThrow(error, { where: { ...record.source, offset: record.offset }, record, mode: mode ?? 'ignore' })
@@ -139,7 +141,7 @@ class HarnessedSink implements SinkRun {
   close(
     partitions: readonly TopicPartition[] = Array.from(this.open.values(), ({ source }) => source),
   ): Promise<readonly SinkOffset[]> {
-    const sources = partitions.flatMap((one) => this.open.get(partitionKey(one))?.source ?? [])
+    const sources = partitions.flatMap((partition) => this.open.get(partitionKey(partition))?.source ?? [])
     for (const source of sources) this.open.delete(partitionKey(source))
     return this.deps.delivery.close(sources, { isLate: false })
   }

@@ -131,7 +131,7 @@ class HarnessedSource implements SourceRun {
     this.taken.push(...this.ready.splice(0, next < 0 ? this.ready.length : next))
     this.notifyChange()
     const taken = this.taken.splice(0)
-    for (const [of, own] of Map.groupBy(taken, (one) => one.of)) {
+    for (const [of, own] of Map.groupBy(taken, (entry) => entry.of)) {
       const last = new Positions()
       for (const { item } of own) last.add(item)
       for (const { sourcePartition } of last.all) this.committedOffsets.delete(mapKey(sourcePartition))

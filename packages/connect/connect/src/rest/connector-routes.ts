@@ -33,7 +33,7 @@ function addReadRoutes({ server, worker }: RouteDeps): void {
       const found = wanted.map(async ([part, read]) => [part, await read(name)] as const)
       return [[name, Object.fromEntries(await Promise.all(found))] as const]
     })
-    return Object.fromEntries((await Promise.all(all.map((one) => one.catch(withoutMissing)))).flat())
+    return Object.fromEntries((await Promise.all(all.map((entry) => entry.catch(withoutMissing)))).flat())
   })
   server.get('/connectors/:name', async (request) => connectorInfo(worker, requireConnector(worker, request)))
   server.get('/connectors/:name/config', async (request) =>

@@ -17,7 +17,7 @@ export function addLoggerRoutes({ server, worker }: RouteDeps): void {
     const { logger } = request.params as { readonly logger: string }
     const { level } = asObject(request.body) as { readonly level?: string }
     if (level === undefined) throw new RestError(400, "Desired 'level' parameter was not specified in request.")
-    const wanted = LEVELS.find((one) => one === level.toUpperCase())
+    const wanted = LEVELS.find((candidate) => candidate === level.toUpperCase())
     if (wanted === undefined) throw new RestError(404, `invalid log level '${level}'.`)
     if ((request.query as { readonly scope?: string }).scope?.toLowerCase() !== 'cluster')
       return levels.set(logger, wanted)

@@ -77,8 +77,8 @@ function parseOffsets(body: unknown): readonly RequestedOffset[] {
   const { offsets } = asObject(body) as { readonly offsets?: readonly Partial<RequestedOffset>[] }
   if (!Array.isArray(offsets) || offsets.length === 0)
     throw new RestError(400, 'Partitions / offsets need to be provided for an alter offsets request')
-  return (offsets as readonly (Partial<RequestedOffset> | null)[]).map((one) => {
-    const { partition, offset = null } = one ?? {}
+  return (offsets as readonly (Partial<RequestedOffset> | null)[]).map((entry) => {
+    const { partition, offset = null } = entry ?? {}
     if (!isObject(partition))
       throw new RestError(400, 'Each of the offsets needs a "partition", which is a JSON object')
     if (offset !== null && !isObject(offset))
@@ -142,11 +142,11 @@ async function alterSink(
   stored: StoredConnector,
   given: readonly RequestedOffset[],
 ): Promise<void> {
-  const offsets = given.map((one) => ({
-    ...parseTopicPartition(one.partition),
-    offset: one.offset === null ? null : parseOffset(one.offset),
+  const offsets = given.map((entry) => ({
+    ...parseTopicPartition(entry.partition),
+    offset: entry.offset === null ? null : parseOffset(entry.offset),
   }))
-  const changed = offsets.filter((one): one is NewOffset => one.offset !== null)
+  const changed = offsets.filter((entry): entry is NewOffset => entry.offset !== null)
   const removed = offsets.filter(({ offset }) => offset === null).map(({ topic, partition }) => ({ topic, partition }))
   await withGroup(worker, stored, async (groups, group) => {
     if (changed.length > 0) await groups.alterOffsets(group, changed)

@@ -16,10 +16,10 @@ const HEADER_CONVERTER = 'org.apache.kafka.connect.storage.SimpleHeaderConverter
 /** The available connectors, converters, transformations and predicates, and their settings. */
 export function addPluginRoutes({ server, worker }: RouteDeps): void {
   server.get('/connector-plugins', async (request) => {
-    const connectors = (await worker.plugins.all()).map((one) => ({
-      class: connectorClassName(one),
-      type: one.kind,
-      version: one.version,
+    const connectors = (await worker.plugins.all()).map((connector) => ({
+      class: connectorClassName(connector),
+      type: connector.kind,
+      version: connector.version,
     }))
     const isShort = (request.query as { readonly connectorsOnly?: string }).connectorsOnly !== 'false'
     return isShort ? connectors : [...connectors, ...otherPlugins()]

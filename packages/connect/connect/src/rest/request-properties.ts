@@ -16,7 +16,7 @@ export function parseProperties(value: unknown): Properties {
 export function settingText(key: string, value: unknown): string {
   if (typeof value === 'string' || typeof value === 'number') return String(value)
   if (!Array.isArray(value) || value.some(isObject)) return anyJson(value)
-  const invalid = value.find((one) => one === null || typeof one === 'object' || /(?<!\\),/.test(String(one)))
+  const invalid = value.find((item) => item === null || typeof item === 'object' || /(?<!\\),/.test(String(item)))
   if (invalid === undefined) return value.join()
   throw new RestError(
     400,
@@ -26,7 +26,7 @@ export function settingText(key: string, value: unknown): string {
 
 export function asObject(value: unknown): object {
   if (isObject(value)) return value
-  const isOfConnectors = Array.isArray(value) && value.some((one) => isNamedConfig(one))
+  const isOfConnectors = Array.isArray(value) && value.some((item) => isNamedConfig(item))
   throw new RestError(
     400,
     isOfConnectors

@@ -93,7 +93,7 @@ export async function checkConfig(worker: RestWorker, config: Properties): Promi
 }
 
 export function unknownClass(name: string, connectors: readonly Connector[]): string {
-  const available = connectors.map((one) => connectorNames(one).join(' or ')).join(', ')
+  const available = connectors.map((connector) => connectorNames(connector).join(' or ')).join(', ')
   return `Failed to find any class that implements Connector and which name matches ${name}, available connectors are: ${available}`
 }
 

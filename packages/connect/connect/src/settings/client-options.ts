@@ -58,13 +58,13 @@ export function sinkGroupId(connector: string, properties: Properties): string {
 }
 
 /** Consumer settings that have an effect, although they are not options of this client. */
-const OF_SINKS = ['group.id', 'max.poll.records']
+const SINK_CONSUMER_KEYS = ['group.id', 'max.poll.records']
 
 /** Returns the connector's client overrides that have no effect. */
 export function withoutOption(connector: Properties): readonly string[] {
   const known: Readonly<Record<string, readonly string[]>> = {
     producer: Object.keys(PRODUCER),
-    consumer: [...Object.keys(CONSUMER), ...OF_SINKS],
+    consumer: [...Object.keys(CONSUMER), ...SINK_CONSUMER_KEYS],
   }
   return Object.keys(connector).filter((key) => {
     const [, client, name = ''] = /^(producer|consumer|admin)\.override\.(.+)$/.exec(key) ?? []

@@ -98,7 +98,7 @@ export function misplacedSecurity(
 ): { readonly key: string; readonly message: string } | null {
   for (const key of keys) {
     const [, first = '', second = '', name] = /^(\w+)\.(\w+\.)??((?:security|ssl|sasl)\..*)$/.exec(key) ?? []
-    const role = CLIENT_ROLES.find((one) => one === first) ?? nearestName(first, CLIENT_ROLES, 2)
+    const role = CLIENT_ROLES.find((candidate) => candidate === first) ?? nearestName(first, CLIENT_ROLES, 2)
     if (name === undefined || role === null || (first === role && second === infix)) continue
     return { key, message: `${key} would have no effect here. Write ${role}.${infix}${name}.` }
   }

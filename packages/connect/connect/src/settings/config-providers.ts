@@ -81,7 +81,8 @@ function createProvider(name: string, settings: Properties): Provider {
   switch (className.replace(PREFIX, '')) {
     case 'FileConfigProvider':
       return async (path, key) =>
-        parseProperties(await readContent(requireAllowedPath(path, allowed))).findLast((one) => one.key === key)?.value
+        parseProperties(await readContent(requireAllowedPath(path, allowed))).findLast((entry) => entry.key === key)
+          ?.value
     case 'DirectoryConfigProvider':
       return (path, key) => readFile(requireAllowedPath(join(path, key), allowed)).then(decodeText, () => undefined)
     case 'EnvVarConfigProvider': {
@@ -107,7 +108,7 @@ const RESTRICTIVE = ['allowed.paths', 'allowlist.pattern']
  */
 function checkParameters(name: string, settings: Properties, own: string): void {
   const prefix = `config.providers.${name}.param.`
-  for (const key of Object.keys(settings).filter((one) => one.startsWith(prefix))) {
+  for (const key of Object.keys(settings).filter((setting) => setting.startsWith(prefix))) {
     const given = key.slice(prefix.length)
     if (given === own || nearestName(given, RESTRICTIVE) === null) continue
     throw new MillraceError('CONFIG_INVALID', `${key} has no effect, and the provider would read everything.`, {
@@ -129,7 +130,7 @@ async function readContent(path: string): Promise<Uint8Array> {
 
 function requireAllowedPath(path: string, allowed: readonly string[]): string {
   const file = normalize(resolve(path))
-  if (allowed.length === 0 || allowed.some((one) => file === resolve(one) || file.startsWith(resolve(one) + sep)))
+  if (allowed.length === 0 || allowed.some((root) => file === resolve(root) || file.startsWith(resolve(root) + sep)))
     return file
   throw new MillraceError('CONFIG_INVALID', `${path} is not in the allowed.paths of its config provider`)
 }

@@ -39,7 +39,7 @@ function parseValue(name: string, key: ConfigKey, text: string): unknown {
   const problem = validateValue(key, value)
   if (problem !== null) throw new Error(`Invalid value ${text.trim()} for configuration ${name}: ${problem}`)
   if (key.oneOf === undefined) return value
-  return Array.isArray(value) ? value.map((one: string) => listed(key, one)) : listed(key, value as string)
+  return Array.isArray(value) ? value.map((item: string) => listed(key, item)) : listed(key, value as string)
 }
 
 const RANGES: Readonly<Record<string, bigint>> = { SHORT: 2n ** 15n, INT: 2n ** 31n, LONG: 2n ** 63n }
@@ -64,7 +64,7 @@ function parseTyped(name: string, { type }: ConfigKey, text: string): unknown {
       if (text === '' || Number.isNaN(Number(text))) throw invalid('Not a number of type DOUBLE')
       return Number(text)
     case 'LIST':
-      return text === '' ? [] : text.split(',').map((one) => one.trim())
+      return text === '' ? [] : text.split(',').map((item) => item.trim())
     default:
       return text
   }
@@ -75,7 +75,7 @@ function validateValue(key: ConfigKey, value: unknown): string | null {
   if (typeof value === 'number' && min !== undefined && value < min) return `Value must be at least ${min}`
   if (typeof value === 'number' && max !== undefined && value > max) return `Value must be no more than ${max}`
   if (oneOf === undefined) return null
-  const isKnown = [value].flat().every((one) => oneOf.some((allowed) => isSame(allowed, String(one))))
+  const isKnown = [value].flat().every((item) => oneOf.some((allowed) => isSame(allowed, String(item))))
   return isKnown ? null : `String must be one of: ${oneOf.join(', ')}`
 }
 

@@ -26,9 +26,9 @@ export class LogLevels {
 
   /** Sets the level of a logger and its descendants, and returns their names. */
   set(name: string, level: Level): readonly string[] {
-    const below = [...this.levels.keys()].filter((one) => name === ROOT || one.startsWith(`${name}.`))
+    const below = [...this.levels.keys()].filter((logger) => name === ROOT || logger.startsWith(`${name}.`))
     const changed = [...new Set([name, ...below])].toSorted()
-    for (const one of changed) this.levels.set(one, { level, last_modified: Date.now() })
+    for (const logger of changed) this.levels.set(logger, { level, last_modified: Date.now() })
     return changed
   }
 

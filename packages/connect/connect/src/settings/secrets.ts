@@ -3,7 +3,7 @@ import type { Status } from '../state/status-store.ts'
 import { HIDDEN } from './redaction.ts'
 
 /** A secret shorter than this is redacted only as a whole word, because it could occur inside any word. */
-const SURELY_SECRET = 4
+const MIN_SUBSTRING_LENGTH = 4
 /**
  * Lines of a multi-line secret, such as a PEM key, are also redacted individually if they are at least this long.
  * Shorter lines could be ordinary words.
@@ -20,9 +20,9 @@ export class Secrets {
   private readonly known = new Map<string, RegExp>()
 
   add(value: string): void {
-    for (const one of secretFragments(value))
-      if (!PLAIN.test(one))
-        for (const form of [one, encodeURIComponent(one), JSON.stringify(one).slice(1, -1)])
+    for (const fragment of secretFragments(value))
+      if (!PLAIN.test(fragment))
+        for (const form of [fragment, encodeURIComponent(fragment), JSON.stringify(fragment).slice(1, -1)])
           this.known.set(form, toPattern(form))
   }
 
@@ -111,7 +111,10 @@ function emptyLike(value: object): Container | null {
 /** Builds a pattern for a secret. It ignores case, because some messages lowercase their values. */
 function toPattern(secret: string): RegExp {
   const text = secret.replaceAll(/[\\^$.*+?()[\]{}|]/g, String.raw`\$&`)
-  return new RegExp(secret.length >= SURELY_SECRET ? text : `(?<![\\p{L}\\p{N}])${text}(?![\\p{L}\\p{N}])`, 'giu')
+  return new RegExp(
+    secret.length >= MIN_SUBSTRING_LENGTH ? text : `(?<![\\p{L}\\p{N}])${text}(?![\\p{L}\\p{N}])`,
+    'giu',
+  )
 }
 
 /**

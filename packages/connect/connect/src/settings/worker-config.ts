@@ -338,14 +338,14 @@ function checkSpelling(properties: Properties): void {
   }
 }
 
-const OF_GROUPS = ['group.id', 'config.storage.topic', 'offset.storage.topic', 'status.storage.topic'] as const
+const DISTRIBUTED_KEYS = ['group.id', 'config.storage.topic', 'offset.storage.topic', 'status.storage.topic'] as const
 
 /**
  * Throws if the file configures a connector or a standalone worker, which are easily confused with a distributed
  * worker's file.
  */
 function checkKind(properties: Properties): void {
-  const missing = OF_GROUPS.filter((key) => (properties[key] ?? '') === '')
+  const missing = DISTRIBUTED_KEYS.filter((key) => (properties[key] ?? '') === '')
   if (missing.length === 0) return
   if (properties['connector.class'] !== undefined)
     throw new MillraceError('CONFIG_INVALID', 'These are the settings of a connector, not of a worker.', {

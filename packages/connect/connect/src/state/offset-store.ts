@@ -58,7 +58,7 @@ export class OffsetStore {
     const { partitions } = await admin.describeTopic(topic)
     const open = await admin.transactions.openIn(partitions.map((_, partition) => ({ topic, partition })))
     const named = new Map(
-      open.map((one) => [`${one.partition} ${one.producerId} ${one.firstOffset}`, one.transactionalId]),
+      open.map((entry) => [`${entry.partition} ${entry.producerId} ${entry.firstOffset}`, entry.transactionalId]),
     )
     const ids = new Set([...named].flatMap(([name, id]) => (id !== null && before.has(name) ? [id] : [])))
     if ([...named].some(([name, id]) => id === null && before.has(name)))

@@ -227,7 +227,7 @@ export class TopicLog {
       this.waiting.push(waiter)
       // If the partition was added after the consumer started, close the consumer so that it restarts with all
       // partitions.
-      if (this.consumer?.position.some((one) => one.partition === partition) === false) this.consumer.close()
+      if (this.consumer?.position.some((assigned) => assigned.partition === partition) === false) this.consumer.close()
       // Also poll the consumer's position, because it moves past transaction markers without returning a record.
       const timer = setTimeout(() => this.updatePositions(), POLL_INTERVAL_MS)
       await waiter.promise.finally(() => clearTimeout(timer))

@@ -34,9 +34,9 @@ export function conversionDeps(
   const [key, value, header] = (['key', 'value', 'header'] as const).map((part) =>
     converterOf(part, properties, worker, registries[part]),
   )
-  const all = [...problems, ...[key, value, header].flatMap((one) => one?.problems ?? [])]
+  const all = [...problems, ...[key, value, header].flatMap((result) => result?.problems ?? [])]
   if (!key?.converter || !value?.converter || !header?.converter || all.length > 0)
-    throw new Error(all.map((one) => `${one.key}: ${one.message}`).join('\n'))
+    throw new Error(all.map((problem) => `${problem.key}: ${problem.message}`).join('\n'))
   return {
     transforms,
     converters: { key: key.converter, value: value.converter, header: header.converter },

@@ -26,7 +26,7 @@ export class SinkConversion {
       const converted = this.attempt(record, source)
       if (!(converted instanceof Promise)) return this.remember(converted, record)
       return converted.then(
-        (one) => this.remember(one, record),
+        (result) => this.remember(result, record),
         (error: unknown) => this.handleFailure(record, source, error),
       )
     } catch (error) {
@@ -71,8 +71,8 @@ export class SinkConversion {
     const parts = [
       runStage('KEY_CONVERTER', 'key.converter', () => key.decode(topic, record.key, record.headers)),
       runStage('VALUE_CONVERTER', 'value.converter', () => value.decode(topic, record.value, record.headers)),
-      ...record.headers.map((one) =>
-        runStage('HEADER_CONVERTER', 'header.converter', () => header.decode(topic, one.value)),
+      ...record.headers.map((entry) =>
+        runStage('HEADER_CONVERTER', 'header.converter', () => header.decode(topic, entry.value)),
       ),
     ]
     if (parts.some((part) => part instanceof Promise))

@@ -143,13 +143,13 @@ export class SinkLoop<Config> {
     const stored = await store()
     await this.deps.deadLetters.flush()
     // Drop the offsets of any topic that was recreated in the meantime, because they are not valid in the new topic.
-    const offsets = stored.filter((one) => this.sources.get(partitionKey(one)) === sources.get(partitionKey(one)))
+    const offsets = stored.filter((entry) => this.sources.get(partitionKey(entry)) === sources.get(partitionKey(entry)))
     if (offsets.length === 0) return
     try {
       await this.consumer.commit(offsets)
       // A topic can also be recreated during the commit.
       const isReplaced = (key: string): boolean => this.sources.has(key) && this.sources.get(key) !== sources.get(key)
-      this.delivery.committed(offsets.filter((one) => !isReplaced(partitionKey(one))))
+      this.delivery.committed(offsets.filter((entry) => !isReplaced(partitionKey(entry))))
     } catch (error) {
       if (isAccessError(error)) this.fail(error)
       // The group is rebalancing, or its coordinator is unavailable. At worst, the uncommitted records are read again.

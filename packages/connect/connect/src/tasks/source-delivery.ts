@@ -45,7 +45,7 @@ export class Positions {
 
   /** The positions of source partitions that still exist. */
   get present(): readonly SourcePosition[] {
-    return this.all.filter((one) => one.sourceOffset !== null)
+    return this.all.filter((position) => position.sourceOffset !== null)
   }
 
   add({ sourcePartition, sourceOffset }: SourcePosition | SourceRemoval): void {

@@ -135,7 +135,7 @@ const MAX_SPLITS = 32
 function isAbortedBySplit(error: unknown): boolean {
   return (
     error instanceof SendAllError &&
-    error.outcomes.some((one) => one instanceof KafkaError && one.code === ErrorCode.TRANSACTION_ABORTABLE)
+    error.outcomes.some((outcome) => outcome instanceof KafkaError && outcome.code === ErrorCode.TRANSACTION_ABORTABLE)
   )
 }
 

@@ -54,7 +54,9 @@ export function findClass<Made>(
   name: string,
 ): NamedClass<Made> | null {
   const [whole = '', part] = name.split('$')
-  const transformation = classes.find((one) => whole === one.name || whole === `${one.package}.${one.name}`)
+  const transformation = classes.find(
+    (candidate) => whole === candidate.name || whole === `${candidate.package}.${candidate.name}`,
+  )
   if (transformation === undefined || transformation.hasParts !== (part === 'Key' || part === 'Value')) return null
   return { transformation, part: part === 'Key' ? 'key' : 'value' }
 }
@@ -100,8 +102,8 @@ export function transformChain(properties: Properties): Chain {
 export function aliases(list: string | undefined): readonly string[] {
   return (list ?? '')
     .split(',')
-    .map((one) => one.trim())
-    .filter((one) => one !== '')
+    .map((alias) => alias.trim())
+    .filter((alias) => alias !== '')
 }
 
 function withPredicate(test: Predicate, wanted: boolean, transform: Transform): Transform {

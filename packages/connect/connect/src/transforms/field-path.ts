@@ -26,7 +26,7 @@ export function fieldPath(text: string, version: 'V1' | 'V2'): FieldPath {
   const unknown = (): DataError => new DataError(`Unknown field: ${text}`)
   const findSchema = (schema: Schema): Schema =>
     steps.reduce((inner, name) => {
-      const field = inner.fields?.find((one) => one.name === name)
+      const field = inner.fields?.find((candidate) => candidate.name === name)
       if (field === undefined) throw unknown()
       return field.schema
     }, schema)
@@ -37,7 +37,8 @@ export function fieldPath(text: string, version: 'V1' | 'V2'): FieldPath {
       for (const name of steps) {
         if (at.value === null) return { schema: data.schema === null ? null : findSchema(data.schema), value: null }
         const value = requireFields(at, 'field extraction')[name] ?? null
-        const schema = at.schema === null ? null : (at.schema.fields?.find((one) => one.name === name)?.schema ?? null)
+        const schema =
+          at.schema === null ? null : (at.schema.fields?.find((candidate) => candidate.name === name)?.schema ?? null)
         if (at.schema !== null && schema === null) throw unknown()
         at = { schema, value: schema !== null && nullIsDefault ? fieldValue(value, { schema }) : value }
       }

@@ -178,7 +178,7 @@ export const valueToKey: TransformClass<typeof VALUE_TO_KEY> = {
 }
 
 function findField(schema: Schema, name: string): Field {
-  const field = schema.fields?.find((one) => one.name === name)
+  const field = schema.fields?.find((candidate) => candidate.name === name)
   if (field === undefined) throw new DataError(`Field does not exist: ${name}`)
   return field
 }

@@ -82,7 +82,7 @@ export const headerFrom: TransformClass<typeof HEADER_FROM> = {
       const name = names[at] as string
       const value = requireFields(data, 'header from')[name] ?? null
       if (data.schema === null) return { key: headers[at] as string, schema: null, value }
-      const field = data.schema.fields?.find((one) => one.name === name)
+      const field = data.schema.fields?.find((candidate) => candidate.name === name)
       if (field === undefined) throw new DataError(`${name} is not a valid field name`)
       return {
         key: headers[at] as string,

@@ -59,7 +59,7 @@ export const insertField: TransformClass<typeof INSERT_FIELD> = {
       const value: Record<string, unknown> = { ...requireFields(data, 'field insertion') }
       if (config['replace.null.with.default'])
         for (const field of data.schema?.fields ?? []) value[field.name] = fieldValue(value[field.name], field)
-      for (const one of inserted) value[one.name] = one.valueOf(record)
+      for (const insertion of inserted) value[insertion.name] = insertion.valueOf(record)
       return { schema: data.schema === null ? null : extended(data.schema), value }
     })
   },

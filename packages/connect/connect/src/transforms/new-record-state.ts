@@ -79,7 +79,7 @@ export const newRecordState: TransformClass<typeof NEW_RECORD_STATE> = {
       if (isDeletion && deletions.ofDeletion === 'drop') return null
       const withHeaders = {
         ...record,
-        headers: [...record.headers, ...headers.map((one) => toHeader(record.value, one))],
+        headers: [...record.headers, ...headers.map((addition) => toHeader(record.value, addition))],
       }
       const row = (isDeletion ? event['before'] : event['after']) as Fields | null
       const route = config['route.by.field'] === null ? null : row?.[config['route.by.field']]
@@ -87,7 +87,7 @@ export const newRecordState: TransformClass<typeof NEW_RECORD_STATE> = {
       if (isDeletion && deletions.ofDeletion === 'tombstone')
         return { ...withHeaders, topic, value: { schema: findRowSchema(schema), value: null } }
       const extended: Record<string, unknown> = { ...completed(schema, row, config) }
-      for (const one of fields) extended[one.name] = eventField(record.value, one.path).value
+      for (const addition of fields) extended[addition.name] = eventField(record.value, addition.path).value
       if (isMarked) extended['__deleted'] = String(isDeletion)
       return { ...withHeaders, topic, value: { schema: rowSchema(schema), value: extended } }
     }
@@ -122,7 +122,7 @@ function eventField(event: Data, path: readonly string[]): Data {
   const whole = EVENT_FIELDS.has(path[0] ?? '') ? path : ['source', ...path]
   let at = event
   for (const name of whole) {
-    const schema = at.schema?.fields?.find((one) => one.name === name)?.schema ?? null
+    const schema = at.schema?.fields?.find((field) => field.name === name)?.schema ?? null
     at = { schema, value: (at.value as Fields | null)?.[name] ?? null }
   }
   return at

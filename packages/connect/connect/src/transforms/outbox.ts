@@ -88,8 +88,11 @@ export const eventRouter: TransformClass<typeof EVENT_ROUTER> = {
       const rowSchema = schema.fields?.find(({ name }) => name === 'after')?.schema
       const row: Data = { schema: rowSchema ?? null, value: event['after'] }
       const at = (target: Placement['target']): readonly Placement[] =>
-        placements.filter((one) => one.target === target)
-      const headers = at('header').map((one): Header => ({ key: one.name, ...readColumn(row, one.column) }))
+        placements.filter((placement) => placement.target === target)
+      const headers = at('header').map((placement): Header => ({
+        key: placement.name,
+        ...readColumn(row, placement.column),
+      }))
       const route = String(readColumn(row, config['route.by.field'] ?? '').value)
       const timestamp = config['table.field.event.timestamp']
       const [partition] = at('partition')
@@ -150,7 +153,7 @@ function parsePlacement(entry: string): Placement {
 }
 
 function readColumn({ schema, value }: Data, name: string): Data {
-  const own = schema?.fields?.find((one) => one.name === name)?.schema
+  const own = schema?.fields?.find((field) => field.name === name)?.schema
   if (own === undefined) throw new DataError(`Unable to find field ${name} in event`)
   return { schema: own, value: (value as Fields)[name] ?? null }
 }
@@ -165,7 +168,7 @@ function buildValue(
   if (added.length === 0) return payload
   const parts = [
     { name: 'payload', data: payload },
-    ...added.map((one) => ({ name: one.name, data: readColumn(row, one.column) })),
+    ...added.map((placement) => ({ name: placement.name, data: readColumn(row, placement.column) })),
   ]
   const fields = parts.map(({ name, data }) => ({ name, schema: data.schema ?? OPTIONAL_STRING }))
   const own = row.schema?.name
@@ -219,7 +222,7 @@ function inferSchema(json: unknown, context: InferenceContext): Schema | null {
   if (json === null || json === undefined) return context.ofNull
   const { name } = context
   if (Array.isArray(json)) {
-    const values = json.map((one) => inferSchema(one, context)).reduce(commonSchema, null)
+    const values = json.map((element) => inferSchema(element, context)).reduce(commonSchema, null)
     if (values === null && json.length > 0) throw new DataError(`The list ${name} has no element with a type`)
     return values === null ? null : { type: 'array', values, optional: true }
   }

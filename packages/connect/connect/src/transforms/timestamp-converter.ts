@@ -74,14 +74,14 @@ export const timestampConverter: TransformClass<typeof TIMESTAMP_CONVERTER> = {
     const convertedField = cacheBySchema((schema) =>
       withFields(
         schema,
-        (schema.fields ?? []).map((one) => (one.name === name ? { name, schema: schemaOf(one.schema) } : one)),
+        (schema.fields ?? []).map((field) => (field.name === name ? { name, schema: schemaOf(field.schema) } : field)),
       ),
     )
     return onKeyOrValue(part, ({ schema, value = null }) => {
       if (name === '') return { schema: schema === null ? null : convertedWhole(schema), value: convert(value, schema) }
       if (value === null) return { schema, value }
       const fields = requireFields({ schema, value }, 'convert timestamp formats')
-      const own = schema?.fields?.find((one) => one.name === name)
+      const own = schema?.fields?.find((field) => field.name === name)
       if (schema === null) return { schema, value: { ...fields, [name]: convert(fields[name] ?? null, null) } }
       if (own === undefined) return { schema, value }
       const given = config['replace.null.with.default'] ? fieldValue(fields[name], own) : (fields[name] ?? null)

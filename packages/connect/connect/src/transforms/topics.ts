@@ -49,7 +49,7 @@ export const timestampRouter: TransformClass<typeof TIMESTAMP_ROUTER> = {
       const names = { topic, timestamp: dates.format(timestamp) }
       return {
         ...record,
-        topic: format.replaceAll(/\$\{(topic|timestamp)\}/g, (_, one: keyof typeof names) => names[one]),
+        topic: format.replaceAll(/\$\{(topic|timestamp)\}/g, (_, variable: keyof typeof names) => names[variable]),
       }
     }
   },

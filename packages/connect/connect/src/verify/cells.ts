@@ -102,7 +102,7 @@ function wideningTest(schema: Schema, decoded: Schema | null): (old: string, now
   if (schema.type === 'float64') return (old, now) => Math.fround(Number(old)) === Number(now)
   if (schema.name === VARIABLE_DECIMAL) return (old) => !old.startsWith('{')
   if (isDecimal(schema))
-    return (old, now) => BASE64.test(now) && unscaled(old).some((one) => isScaled(one, unscaledBytes(now)))
+    return (old, now) => BASE64.test(now) && unscaled(old).some((candidate) => isScaled(candidate, unscaledBytes(now)))
   const [, nanos] = TIMES[schema.name ?? ''] ?? []
   if (nanos === undefined) return () => false
   return (old, now) =>

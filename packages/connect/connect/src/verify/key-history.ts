@@ -121,7 +121,7 @@ function compareRows(inTopic: RowImage | null, inTable: RowImage | null): Verdic
   const [columns, newColumns]: [string[], string[]] = [[], []]
   let reason: string | null = null
   for (const [at, { name, type, doubt }] of inTable.columns.entries()) {
-    const index = inTopic.columns[at]?.name === name ? at : inTopic.columns.findIndex((one) => one.name === name)
+    const index = inTopic.columns[at]?.name === name ? at : inTopic.columns.findIndex((other) => other.name === name)
     const [old, now = null] = [inTopic.cells[index], inTable.cells[at]]
     if (old === now) continue
     const oldType = inTopic.columns[index]?.type ?? type

@@ -99,7 +99,12 @@ export class SinkSides implements Sides {
     if (version === null && topics.some((topic) => this.topics.shortened.has(topic)))
       return 'the topic has no record, but its oldest records were deleted'
     const unread = version === null ? [...this.unread.values()] : [this.unread.get(version.stream)]
-    if (unread.some((one) => one !== undefined && topics.includes(one.topic) && one.offset > (version?.offset ?? -1)))
+    if (
+      unread.some(
+        (position) =>
+          position !== undefined && topics.includes(position.topic) && position.offset > (version?.offset ?? -1),
+      )
+    )
       return 'the rows may come from records that cannot be read now'
     return this.deps.verifier.doubtOf?.(table) ?? null
   }

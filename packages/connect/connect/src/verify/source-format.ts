@@ -213,12 +213,12 @@ function keyText({ value }: Data): string {
 }
 
 /** The fields that identify the table of a change. */
-const OF_TABLE: ReadonlySet<string> = new Set(['connector', 'name', 'db', 'schema', 'table', 'after'])
+const TABLE_FIELDS: ReadonlySet<string> = new Set(['connector', 'name', 'db', 'schema', 'table', 'after'])
 
 /** Returns a change event with the same row but different metadata. */
 function asOtherChange(record: SourceRecord): SourceRecord {
   const { schema, value } = record.value
-  const event = schema === null ? {} : (otherValue(schema, value, OF_TABLE) as Fields)
+  const event = schema === null ? {} : (otherValue(schema, value, TABLE_FIELDS) as Fields)
   return { ...record, value: { schema, value: { ...event, op: 'u' } } }
 }
 

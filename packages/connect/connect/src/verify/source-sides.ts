@@ -132,8 +132,8 @@ export class SourceSides implements Sides {
       const writer = foreignTopics.get(format.topic)
       if (writer !== undefined) throw new Error(`it shares the topic ${format.topic} with the connector ${writer}`)
       const other = this.byTopic.get(format.topic)
-      for (const one of other === undefined ? [] : [name, other.name])
-        this.problems.set(one, `it shares the topic ${format.topic} with another table`)
+      for (const tableName of other === undefined ? [] : [name, other.name])
+        this.problems.set(tableName, `it shares the topic ${format.topic} with another table`)
       this.followed.set(name, { name, open, format })
       this.byTopic.set(format.topic, { name, open, format })
     } catch (error) {

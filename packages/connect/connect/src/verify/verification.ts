@@ -50,7 +50,7 @@ async function verifySource(connector: SourceConnector, deps: VerificationDeps):
   const verifier = await openVerifier(stack, deps, connector.verifier?.(createContext(connector, deps)))
   const { foreignTopics } = deps
   const sides = await SourceSides.of(deps.session, { verifier, conversion: createConversion(deps), foreignTopics })
-  const comparison = stack.adopt(new Comparison(sides, ON_DISK), (one) => one.close())
+  const comparison = stack.adopt(new Comparison(sides, ON_DISK), (resource) => resource.close())
   await comparison.run()
   const found = comparison.report()
   if (!deps.repairs || overallResult(found) === 'equal') return { tables: found, advice: [] }
@@ -80,7 +80,7 @@ async function verifySink(connector: SinkConnector, deps: VerificationDeps): Pro
   const reads = (topic: string): boolean => pattern?.test(topic) ?? topics.includes(topic)
   const group = sinkGroupId(name, properties)
   const sides = new SinkSides(session, { verifier, conversion: createConversion(deps), group, topics, reads })
-  const comparison = stack.adopt(new Comparison(sides, ON_DISK), (one) => one.close())
+  const comparison = stack.adopt(new Comparison(sides, ON_DISK), (resource) => resource.close())
   await comparison.run()
   const tables = comparison.report()
   return { tables, advice: overallResult(tables) === 'different' ? [sinkAdvice(name)] : [] }

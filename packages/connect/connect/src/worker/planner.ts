@@ -112,9 +112,9 @@ export class Planner {
     const properties = await this.deps.providers.resolve(given)
     const connector = await this.requireConnector(properties)
     const own = await computeTaskConfigs(connector, properties, signal)
-    const configs = own.map((one) => ({
+    const configs = own.map((taskConfig) => ({
       ...given,
-      ...one,
+      ...taskConfig,
       'task.class': connectorClassName(connector).replace(/(Connector)?$/, 'Task'),
     }))
     if (!(await this.isCurrent(stored, signal)) || JSON.stringify(configs) === JSON.stringify(tasks)) return

@@ -54,7 +54,7 @@ export class SourceRun<Keys extends ConfigKeys> {
     // Write offsets as the worker's user, because the connector's user may lack that permission.
     const offsetProducer = client.producer({ lingerMs: 0, mayWrite })
     const close = (timeoutMs: number): Promise<unknown> =>
-      Promise.all([producer, offsetProducer].map((one) => one.close({ timeoutMs })))
+      Promise.all([producer, offsetProducer].map((writer) => writer.close({ timeoutMs })))
     const { signal } = stopController
     // If the task was reassigned, close its producers without flushing. The check is deferred because `mayWrite` can
     // drop tasks, which must not happen in the middle of a restart.

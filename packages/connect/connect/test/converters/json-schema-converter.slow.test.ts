@@ -147,9 +147,9 @@ async function read(schema: object, values: readonly object[], settings = {}): P
   const format = schemaRegistry({ url: registry.url }).json<object>({ schema })
   const topic = `read-${Object.keys(settings).length}-${JSON.stringify(schema).length}`
   const results: Data[] = []
-  for (const one of values) {
-    await format.prepareEncode?.(one, { topic, part: 'value' })
-    results.push(await converter(settings).decode(topic, format.encode(one, { topic, part: 'value' })))
+  for (const input of values) {
+    await format.prepareEncode?.(input, { topic, part: 'value' })
+    results.push(await converter(settings).decode(topic, format.encode(input, { topic, part: 'value' })))
   }
   return results
 }
@@ -201,7 +201,7 @@ it('reads schemas written by other applications', async () => {
     extra: '[1,{"x":null}]',
   })
   expect(second?.value).toMatchObject({ id: null, ref: null, payment: { [field(0)]: { card: '1' }, [field(1)]: null } })
-  const fields = Object.fromEntries(first?.schema?.fields?.map((one) => [one.name, one.schema]) ?? [])
+  const fields = Object.fromEntries(first?.schema?.fields?.map((field) => [field.name, field.schema]) ?? [])
   expect(first?.schema).toMatchObject({ type: 'struct', name: 'Order' })
   expect(fields).toMatchObject({
     id: { type: 'int64' },
@@ -221,7 +221,7 @@ it('finds the type of a number by its range and digits', async () => {
   const numbers = [-128, 127, 128, 0.1 + 0.2]
   const values = numbers.map((size) => ({ size, price: 12.5 }))
   const data = await read(schema, values)
-  const found = data.map(({ value }) => Object.values(value as object).flatMap((one: object) => Object.values(one)))
+  const found = data.map(({ value }) => Object.values(value as object).flatMap((union: object) => Object.values(union)))
   expect(found).toEqual([
     [-128, null, null, null, '12.50'],
     [127, null, null, null, '12.50'],
@@ -252,7 +252,7 @@ it('finds the type of an object that lacks properties, or has others', async () 
 it('treats properties that are not required as optional, if configured', async () => {
   const schema = { type: 'object', properties: { a: { type: 'string' }, b: { type: 'string' } }, required: ['a'] }
   const [data] = await read(schema, [{ a: 'x' }], { 'use.optional.for.nonrequired': 'true' })
-  expect(data?.schema?.fields?.map((one) => one.schema.optional ?? false)).toEqual([false, true])
+  expect(data?.schema?.fields?.map((field) => field.schema.optional ?? false)).toEqual([false, true])
   expect(data?.value).toEqual({ a: 'x', b: null })
 })
 

@@ -301,8 +301,8 @@ addOwn(
 
 const header = (name: string, value: Json) => ({ key: name, value })
 const headers = [header('a', text('1')), header('b', number), header('a', text('2'))]
-for (const one of cases as { record: object; type: string }[]) {
-  if (/Header/.test(one.type)) one.record = { ...one.record, headers }
+for (const testCase of cases as { record: object; type: string }[]) {
+  if (/Header/.test(testCase.type)) testCase.record = { ...testCase.record, headers }
 }
 const offset = { type: `${PREFIX}InsertField$Value`, config: { 'offset.field': 'offset' } }
 cases.push({ ...offset, record: { key, value: struct, sink: true } })

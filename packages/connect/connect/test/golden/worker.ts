@@ -193,7 +193,7 @@ for (const topic of ['connect-configs', 'connect-offsets', 'connect-status', 'li
     records.push({
       key: key === null ? null : Buffer.from(key).toString(),
       value: value === null ? null : Buffer.from(value).toString(),
-      ...(headers.length > 0 && { headers: headers.map((one) => [one.key, String(one.value)]) }),
+      ...(headers.length > 0 && { headers: headers.map((header) => [header.key, String(header.value)]) }),
     })
 }
 /** Whether a field holds human-readable text, which differs in Millrace. */

@@ -57,8 +57,9 @@ export async function roundTrip(name: string, values: readonly Data[], registryU
 
 /** Returns the value expected after a Protobuf round trip, in which lists, maps and list elements are never null. */
 function inProtobuf({ type, values, fields }: Schema, value: unknown): unknown {
-  const item = (one: unknown): unknown => inProtobuf(values as Schema, one)
-  if (type === 'array') return ((value ?? []) as unknown[]).map((one) => (one === null ? NOT_NULL : item(one)))
+  const item = (element: unknown): unknown => inProtobuf(values as Schema, element)
+  if (type === 'array')
+    return ((value ?? []) as unknown[]).map((element) => (element === null ? NOT_NULL : item(element)))
   if (type === 'map')
     return new Map(Array.from((value ?? []) as Map<unknown, unknown>, ([key, one]) => [key, item(one)]))
   if (fields === undefined || value === null) return value

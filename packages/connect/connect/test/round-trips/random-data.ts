@@ -149,9 +149,9 @@ export const NOT_NULL: unknown = expect.anything()
 /** Normalizes a value for comparison, so that both the values and their logical types must match. */
 export function comparable({ schema, value }: Data): unknown {
   if (value === null || value === NOT_NULL || schema === null) return value
-  const part = (own: Schema | undefined, one: unknown): unknown => comparable({ schema: own ?? null, value: one })
+  const part = (own: Schema | undefined, item: unknown): unknown => comparable({ schema: own ?? null, value: item })
   if (value instanceof Uint8Array) return { bytes: Buffer.from(value).toString('hex') }
-  if (Array.isArray(value)) return value.map((one) => part(schema.values, one))
+  if (Array.isArray(value)) return value.map((item) => part(schema.values, item))
   if (value instanceof Map)
     return new Map(Array.from(value, ([key, one]) => [part(schema.keys, key), part(schema.values, one)]))
   if (schema.fields === undefined) return schema.name?.startsWith('org.apache') ? [schema.name, value] : value

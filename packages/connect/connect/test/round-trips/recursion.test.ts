@@ -41,7 +41,7 @@ function randomTree(random: RandomData, graph: Graph, leaves: readonly number[])
   const node = (at: number, depth: number): object => {
     const links = graph[at]!.map(({ name, kind, to }) => {
       const list = Array.from({ length: depth === 0 ? 0 : random.draw(1, 2) }, () => node(to, depth - 1))
-      const map = Object.fromEntries(list.map((one, index) => [`key${index}`, one]))
+      const map = Object.fromEntries(list.map((child, index) => [`key${index}`, child]))
       return [name, { one: list[0] ?? null, list, map }[kind]] as const
     })
     return { leaf: random.pick(leaves), ...Object.fromEntries(links) }

@@ -59,9 +59,9 @@ function run({ type, config, record }: TransformCase): GoldenRecord | null {
   }
 }
 
-const named = GOLDEN.transforms.map((one, at) => ({
-  ...one,
-  title: `${one.type.split('.').at(-1)} ${JSON.stringify(one.config)} (${at})`,
+const named = GOLDEN.transforms.map((testCase, at) => ({
+  ...testCase,
+  title: `${testCase.type.split('.').at(-1)} ${JSON.stringify(testCase.config)} (${at})`,
 }))
 
 /** Whether a case hits a bug in Kafka Connect 4.3, which looks up field defaults in a schema without fields. */
@@ -69,20 +69,20 @@ const isFault = ({ type, error }: TransformCase): boolean =>
   type.includes('SetSchemaMetadata') && error === 'Cannot list fields on non-struct type'
 
 /** Returns a case's outcome: a failure, the predicate's result, or the transformed record. */
-function outcome(one: TransformCase): object {
+function outcome(testCase: TransformCase): object {
   try {
-    const result = run(one)
-    return one.test === undefined ? { result } : { test: result === null }
+    const result = run(testCase)
+    return testCase.test === undefined ? { result } : { test: result === null }
   } catch {
     return { failed: true }
   }
 }
 
 describe('transformations do what those of Kafka Connect and Debezium do', () => {
-  it.each(named.filter((one) => !isFault(one)))('$title', (one) => {
-    const { error, test, result } = one
+  it.each(named.filter((testCase) => !isFault(testCase)))('$title', (testCase) => {
+    const { error, test, result } = testCase
     const expected = test === undefined ? { result } : { test }
-    expect(outcome(one)).toEqual(error === undefined ? expected : { failed: true })
+    expect(outcome(testCase)).toEqual(error === undefined ? expected : { failed: true })
   })
 })
 

@@ -25,9 +25,9 @@ function canonicalize(text: string): string {
   const groups = parseIpv6Groups(text.trim().toLowerCase())
   if (groups === null) return text
   const [sixth, high = 0, low = 0] = groups.slice(5)
-  if (sixth === 0xffff && groups.slice(0, 5).every((one) => one === 0))
+  if (sixth === 0xffff && groups.slice(0, 5).every((group) => group === 0))
     return [high >> 8, high & 255, low >> 8, low & 255].join('.')
-  const written = groups.map((one) => one.toString(16)).join(':')
+  const written = groups.map((group) => group.toString(16)).join(':')
   // Replace the longest run of zeros with `::`. On a tie, the first run wins.
   const runs = [...written.matchAll(/\b0(:0)+\b/g)].sort((a, b) => b[0].length - a[0].length)
   const [run] = runs
@@ -59,7 +59,9 @@ function parseIpv6Groups(text: string): readonly number[] | null {
   const missing = 8 - before.length - (after?.length ?? 0)
   if (others.length > 0 || (after === undefined ? missing !== 0 : missing < 1)) return null
   const groups = [...before, ...Array<string>(missing).fill('0'), ...(after ?? [])]
-  return groups.every((one) => /^[0-9a-f]{1,4}$/.test(one)) ? groups.map((one) => Number.parseInt(one, 16)) : null
+  return groups.every((group) => /^[0-9a-f]{1,4}$/.test(group))
+    ? groups.map((group) => Number.parseInt(group, 16))
+    : null
 }
 
 /** Whether the host is a loopback address. It may be the host of a URL. */

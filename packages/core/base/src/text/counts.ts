@@ -4,8 +4,8 @@ export function countText(count: number): string {
 }
 
 /** Formats a count with its noun: `1 group`, `217 groups`. */
-export function pluralize(count: number, one: string, many = `${one}s`): string {
-  return `${countText(count)} ${count === 1 ? one : many}`
+export function pluralize(count: number, singular: string, many = `${singular}s`): string {
+  return `${countText(count)} ${count === 1 ? singular : many}`
 }
 
 /** Joins items as an English list: `1`, `1 and 2`, `1, 2 and 3`. */

@@ -6,9 +6,9 @@ export function nearestName(name: string, known: Iterable<string>, maxDistance =
   const typed = normalize(name)
   let best: string | null = null
   let bestDistance = Math.min(maxDistance + 1, Math.ceil(typed.length / 3))
-  for (const one of known) {
-    const distance = editDistance(typed, normalize(one), bestDistance)
-    if (distance < bestDistance) [best, bestDistance] = [one, distance]
+  for (const candidate of known) {
+    const distance = editDistance(typed, normalize(candidate), bestDistance)
+    if (distance < bestDistance) [best, bestDistance] = [candidate, distance]
   }
   return best
 }

@@ -22,6 +22,9 @@ it.each([
 it.each(['C:\\new\\table\\u0041', '\\\\server\\share\\', 'two\r\nlines'])(
   '%j is read from a properties file as it was written',
   (value) => {
-    expect(parseProperties(`log.dirs=${propertyText(value)}\nnext=1`).map((one) => one.value)).toEqual([value, '1'])
+    expect(parseProperties(`log.dirs=${propertyText(value)}\nnext=1`).map((property) => property.value)).toEqual([
+      value,
+      '1',
+    ])
   },
 )

@@ -22,5 +22,5 @@ test.each([
 
 test('the cost of any pattern is computed quickly', () => {
   const parts = ['[', '[\\', '\\Q', '{1', '\\p{', '[[:', '[a', '[^]', '\\x{', '(', ')', 'a{1,', '\\']
-  for (const one of parts) expect(patternCost(one.repeat(4096 / one.length))).toBeLessThan(210_000)
+  for (const part of parts) expect(patternCost(part.repeat(4096 / part.length))).toBeLessThan(210_000)
 })

@@ -36,7 +36,7 @@ export class ClientLimits {
   /** Whether a quota entry exists for this group of clients. */
   has({ user, clientId }: Pick<ClientLimit, 'user' | 'clientId'>): boolean {
     const partsOf = (name: string | null): readonly Part[] => (name === null ? [undefined] : [name, null])
-    return partsOf(user).some((one) => partsOf(clientId).some((other) => this.byUser.get(one)?.has(other)))
+    return partsOf(user).some((userPart) => partsOf(clientId).some((other) => this.byUser.get(userPart)?.has(other)))
   }
 
   find(user: string, clientId: string): ClientLimit | null {

@@ -97,7 +97,7 @@ export class AuditLog {
     this.waiting = this.waiting.slice(BATCH)
     const outcomes = await Promise.allSettled(batch.map((record) => this.send(record)))
     const errors = outcomes.map((outcome) => (outcome.status === 'rejected' ? (outcome.reason as Error) : null))
-    const error = errors.find((one) => one !== null)
+    const error = errors.find((failure) => failure !== null)
     if (error === undefined) {
       this.reportDropped()
       return true
@@ -108,7 +108,7 @@ export class AuditLog {
     // Without a client nothing was sent, so no record was rejected.
     const isSent = this.client !== null
     if (!isSent) this.producer = null
-    const isRefused = (one: Error | null | undefined): boolean => isSent && !isRetriable(one)
+    const isRefused = (failure: Error | null | undefined): boolean => isSent && !isRetriable(failure)
     this.drop(batch.filter((_, at) => errors[at] !== null && isRefused(errors[at])))
     this.enqueue([...batch.filter((_, at) => errors[at] !== null && !isRefused(errors[at])), ...this.waiting])
     return false

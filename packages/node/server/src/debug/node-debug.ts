@@ -106,7 +106,7 @@ export class NodeDebug implements Debug {
   }
 
   private setLevel({ name, level: text }: DebugNodeRequest): void {
-    const logger = LOGGERS.find((one) => one === name)
+    const logger = LOGGERS.find((candidate) => candidate === name)
     if (logger === undefined) throw refusal(`the logger must be one of ${LOGGERS.join(', ')}`)
     const level = text === null ? null : parseLogLevel(text)
     if (text !== null && level === null) throw refusal(`the level must be one of ${LOG_LEVELS.join(', ')}`)

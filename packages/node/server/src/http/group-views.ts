@@ -84,7 +84,7 @@ export function groupRebalances(
     count: tally.count,
     totalMs: tally.totalMs,
     reasons: Object.fromEntries(tally.reasons),
-    rebalances: view.rebalances.map((one) => rebalanceDetail(one, image)),
+    rebalances: view.rebalances.map((rebalance) => rebalanceDetail(rebalance, image)),
   }
 }
 

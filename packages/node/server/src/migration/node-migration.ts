@@ -22,7 +22,7 @@ export interface NodeMigrationDeps {
 
 const CHECK_INTERVAL_US = 1_000_000
 /** A failing mirror causes a health warning once it is this far behind. */
-const STILL_MS = 60_000
+const LAG_WARNING_MS = 60_000
 const WITHOUT_SOURCE =
   'This node leads copies of topics of another cluster, but has no migration.source.config, so they are stalled. Set it and restart the node.'
 
@@ -197,7 +197,7 @@ export class NodeMigration {
 /** Whether there is a failure that new source settings could fix. Stopped mirrors do not count. */
 function isFailing({ link, follower }: Running): boolean {
   return (
-    follower.problem !== null || link.mirror.status().some((one) => one.problem !== null && one.state !== 'stopped')
+    follower.problem !== null || link.mirror.status().some((copy) => copy.problem !== null && copy.state !== 'stopped')
   )
 }
 
@@ -222,7 +222,7 @@ function describeProblem({
 }: CopyStatus): { rank: number; text: string }[] {
   const copy = `The copy of ${topic}-${partition}`
   if (state === 'stopped') return [{ rank: 0, text: `${copy} has stopped: ${problem}.` }]
-  if (problem !== null && behindMs >= STILL_MS) return [{ rank: 1, text: `${copy} is stalled: ${problem}.` }]
+  if (problem !== null && behindMs >= LAG_WARNING_MS) return [{ rank: 1, text: `${copy} is stalled: ${problem}.` }]
   return warning === null ? [] : [{ rank: 2, text: `${copy} goes on, but ${warning}.` }]
 }
 

@@ -106,7 +106,7 @@ export class NodeScheduler {
     this.isStopped = true
     await this.opening
     this.failure?.retry.cancel()
-    await Promise.all([...this.running.values()].map((one) => one.close()))
+    await Promise.all([...this.running.values()].map((scheduler) => scheduler.close()))
     await this.runtime?.client.close({ timeoutMs: 0 })
   }
 
@@ -177,7 +177,7 @@ export class NodeScheduler {
       this.runtime = {
         client,
         addMetrics,
-        start: (one) => new TopicScheduler({ client, clock, log: world.log }, one.target, one),
+        start: (schedule) => new TopicScheduler({ client, clock, log: world.log }, schedule.target, schedule),
       }
       this.failure = null
       this.update({ hasNewConfigs: false })

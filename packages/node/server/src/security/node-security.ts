@@ -180,7 +180,7 @@ function checkUnused({ settings, protocols }: SecurityInput, report: Report): vo
   for (const [key, { value }] of settings) {
     const own = listenerKey(key)
     const plain = own?.key ?? key
-    const users = own === null ? [...known.values()] : [known.get(own.listener)].flatMap((one) => one ?? [])
+    const users = own === null ? [...known.values()] : [known.get(own.listener)].flatMap((protocol) => protocol ?? [])
     const problem = own === null || users.length > 0 ? null : noListenerProblem(key, own, { settings, protocols })
     if (problem !== null) {
       report(key, problem)

@@ -98,7 +98,7 @@ export class NodeTiering implements Restores {
       // If an interrupted command is run again, it attaches to the restore that it started.
       const alike = [...this.restores].filter(([, one]) => one.request.action === request.action)
       const running = new Set(alike.flatMap(([, one]) => (one.result === null ? [one] : [])))
-      followed = [...running].find((one) => optionsKey(one.request) === optionsKey(request))
+      followed = [...running].find((restore) => optionsKey(restore.request) === optionsKey(request))
       // Excess deletions wait instead of failing, because a script may delete many topics at once.
       if (followed === undefined && request.action === 'delete' && running.size >= MAX_RUNNING)
         return { ...RUNNING, progress: 'waiting for other deletions' }

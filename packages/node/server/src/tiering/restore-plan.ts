@@ -92,7 +92,7 @@ export async function planFromSnapshot(bucket: Bucket, target: RestoreTarget): P
   // Ignore this cluster's own snapshots. One from an interrupted attempt would hide damage and lowered offsets.
   const snapshots = (await bucket.snapshots()).filter(({ owner }) => owner.token !== token)
   const prefixes = (await bucket.list({ prefix: TOPICS_PREFIX, delimited: true })).commonPrefixes.flatMap(
-    (one) => parseTopicPrefix(one) ?? [],
+    (prefix) => parseTopicPrefix(prefix) ?? [],
   )
   if (snapshots.length === 0 && prefixes.length === 0)
     throw new MillraceError('REQUEST_REFUSED', `${bucket.url} has no snapshot and no topics of another cluster.`, {
@@ -110,7 +110,7 @@ export async function planFromSnapshot(bucket: Bucket, target: RestoreTarget): P
       ? ['there is no intact snapshot, so only tiered topics are restored, without their settings']
       : []),
     ...topics.flatMap(({ topic, partitions }) =>
-      partitions.flatMap((one, at) => one.damage.map((text) => `${topic}-${at}: ${text}`)),
+      partitions.flatMap((partition, at) => partition.damage.map((text) => `${topic}-${at}: ${text}`)),
     ),
   ]
   const lastSeenMs = await bucket.lastSeenMs(snapshot.image.tierOwner)
@@ -183,7 +183,7 @@ async function findTopics(
       (head !== null && (head.manifest !== null || image.tierHead(topicId, partition) === null))
     const partitions = found.slice(0, found.findLastIndex(exists) + 1)
     const abandonedPartitions = [...found.keys()].slice(partitions.length)
-    const name = partitions.find((one) => one.topic !== null)?.topic ?? topic
+    const name = partitions.find((adoption) => adoption.topic !== null)?.topic ?? topic
     return { topicId, topic: name, partitions, abandonedPartitions }
   })
 }
@@ -205,7 +205,7 @@ function chooseCurrent(
 ): readonly FoundTopic[] {
   const existedMs = ({ topicId, partitions }: FoundTopic): number =>
     partitions.reduce(
-      (last, one) => Math.max(last, one.lastSegment?.uploadedMs ?? -Infinity),
+      (last, partition) => Math.max(last, partition.lastSegment?.uploadedMs ?? -Infinity),
       image.topics.has(topicId) ? takenMs : -Infinity,
     )
   const byName = new Map<string, FoundTopic>()

@@ -97,7 +97,10 @@ export class RestoreRun {
     const isOwner = this.node.tiering.ownership.state === 'owned'
     const plan = await this.plan(isOwner ? null : this.broker.image.tierOwner)
     const refusals = isOwner ? [] : [await this.notEmpty(client), tooFewBrokers(this.broker.image, plan.topics)]
-    const notes = [...refusals.flatMap((one) => (one === null ? [] : [`${one.message} ${one.fix}`])), ...plan.notes]
+    const notes = [
+      ...refusals.flatMap((error) => (error === null ? [] : [`${error.message} ${error.fix}`])),
+      ...plan.notes,
+    ]
     return this.bucket.runInTurns(buildReport({ ...plan, notes }, { isDryRun: true }))
   }
 
@@ -178,7 +181,7 @@ export class RestoreRun {
       const created = image.topics.get(topic.topicId)?.partitions ?? []
       const partitions = topic.partitions
         .slice(0, created.length)
-        .map((one, at) => ({ ...one, head: image.tierHead(topic.topicId, at) }))
+        .map((partition, at) => ({ ...partition, head: image.tierHead(topic.topicId, at) }))
       return { ...topic, partitions, replicationFactor: created[0]?.replicas.length ?? 0 }
     })
     return { ...plan, topics }

@@ -79,7 +79,7 @@ export function restoredTopic(
   lost: ClusterImage,
   gap: number,
 ): RestoredTopic {
-  const leaderEpoch = partitions.reduce((highest, one) => Math.max(highest, one.leaderEpoch), 0) + gap
+  const leaderEpoch = partitions.reduce((highest, planned) => Math.max(highest, planned.leaderEpoch), 0) + gap
   const records: MetadataRecord[] = Array.from(settings, ([key, value]) =>
     configRecord({ kind: 'topic', name }, key, value),
   )

@@ -126,10 +126,10 @@ export class RestoreWorker {
     if (led === null) return
     if (this.task.kind === 'fence') return this.fence(led)
     const isUndelete = this.task.kind === 'load' && this.task.targetId !== ZERO_UUID
-    const blank = isUndelete ? led.filter((one) => this.isMissingProducers(one)) : []
+    const blank = isUndelete ? led.filter((leaderLog) => this.isMissingProducers(leaderLog)) : []
     if (blank.length > 0) {
       this.status.done = []
-      await mapConcurrently(blank, (one) => this.inheritProducers(point, one))
+      await mapConcurrently(blank, (leaderLog) => this.inheritProducers(point, leaderLog))
       return
     }
     this.status.done = led

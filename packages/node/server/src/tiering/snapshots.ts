@@ -129,7 +129,7 @@ export class Snapshots {
       if (!hasChanged && this.last !== null && !this.isStopping && world.clock.monotonicUs() < this.dueUs) return
       // Ignore any snapshots that were copied here from an unrelated cluster: neither build on them nor delete them.
       const listed = (await this.bucket.snapshots()).filter(
-        (one) => one.owner.token === owner.token || one.owner.counter < owner.counter,
+        (snapshot) => snapshot.owner.token === owner.token || snapshot.owner.counter < owner.counter,
       )
       await this.take(this.client, owner, listed)
       this.marks = marks

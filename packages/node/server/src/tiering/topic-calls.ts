@@ -111,7 +111,7 @@ function drain(broker: BrokerContext, { topicId, attempt }: { topicId: Uuid; att
 function complete(broker: BrokerContext, { topicId, incarnation, transactions, ends }: Completion): number[] {
   const { image, world } = broker
   if (topicIncarnation(image, topicId) !== incarnation) return []
-  const byProducer = new Map(transactions.map((one) => [one.producerId, one]))
+  const byProducer = new Map(transactions.map((transaction) => [transaction.producerId, transaction]))
   return ends.flatMap(({ partition, endOffset, nextOffset }) => {
     const log = findLeader(broker, topicId, partition)?.copied
     if (log === undefined || log.endOffset < endOffset) return []

@@ -130,7 +130,10 @@ async function drain(context: RestoreContext, { id: topicId, name, partitions }:
   await repeat(context, `some partitions of ${name} have no leader, or too few in-sync replicas`, async () => {
     const results = await callBrokers(context, 'drain', { topicId, attempt: context.attempt })
     if (new Set(results.flatMap((result) => result.partitions)).size < partitions.length) return null
-    const waits = results.flatMap((one) => [one.isBusy ? BUSY_WAIT_MS : 0, one.hasConsumers ? COMMIT_WAIT_MS : 0])
+    const waits = results.flatMap((result) => [
+      result.isBusy ? BUSY_WAIT_MS : 0,
+      result.hasConsumers ? COMMIT_WAIT_MS : 0,
+    ])
     if (clock.monotonicUs() - beganUs >= Math.max(...waits) * 1000) return true
     context.progress('waiting for applications to finish the records that they hold')
     return null

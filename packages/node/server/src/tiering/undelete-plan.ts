@@ -62,9 +62,13 @@ export async function planUndelete(context: RestoreContext, request: RestoreClus
   const planned = await planTopics(context.bucket, family, { point, gap, defaults, maxReplicationFactor, notes })
   const blocker = image.topics.has(topic.id) ? null : tooFewBrokers(image, planned)
   if (blocker !== null) throw blocker
-  const topics = planned.map((one) => {
-    const created = restoredTopic({ ...one, settings: withoutThrottles(one.settings) }, point.image, gap)
-    const loading = topicSourceRecord(one.topicId, { point: point.key, topic: topic.name })
+  const topics = planned.map((plannedTopic) => {
+    const created = restoredTopic(
+      { ...plannedTopic, settings: withoutThrottles(plannedTopic.settings) },
+      point.image,
+      gap,
+    )
+    const loading = topicSourceRecord(plannedTopic.topicId, { point: point.key, topic: topic.name })
     return { ...created, records: [loading, ...created.records] }
   })
   return { ...source, topics, notes }

@@ -38,11 +38,15 @@ export async function undeleteTopic(
   }
   if (topicSource(image, topic.id)?.point !== point.key)
     throw new MillraceError('IO_FAILED', 'Another undelete of the topic has overtaken this one.')
-  const topics = plan.topics.map((one) => ({ ...one, records: [], leaderEpoch: topicIncarnation(image, one.topicId) }))
+  const topics = plan.topics.map((restored) => ({
+    ...restored,
+    records: [],
+    leaderEpoch: topicIncarnation(image, restored.topicId),
+  }))
   // Read the history after creating the topics. Only then is a transaction that is still open guaranteed to write its
   // markers to them.
   const undeletion = new Undeletion(context, plan, await readHistory(context, plan, ids))
-  for (const one of topics) await undeletion.fill(one)
+  for (const restored of topics) await undeletion.fill(restored)
   await sendStep(controller, { ...step, step: 'open', topics })
   return undeletion.report(facts)
 }
@@ -66,9 +70,9 @@ class Undeletion {
     this.plan = plan
     const saved = plan.point.logs.filter((log) => plan.topics.some(({ topicId }) => topicId === log.topicId))
     this.logs = new Map(saved.map((log) => [partitionIdKey(log), { ...log, nextOffset: log.endOffset }]))
-    const delivered = queues.map((one) => ({
-      ...one,
-      offset: Math.max(one.startOffset, (one.batches.at(-1)?.lastOffset ?? -1) + 1),
+    const delivered = queues.map((queue) => ({
+      ...queue,
+      offset: Math.max(queue.startOffset, (queue.batches.at(-1)?.lastOffset ?? -1) + 1),
     }))
     for (const position of [...offsets, ...delivered]) {
       const log = this.logs.get(partitionIdKey(position))
@@ -178,7 +182,7 @@ class Undeletion {
     const problem = `Group ${groupId} has no coordinator, or an open transaction commits its offsets.`
     const error = await repeat(this.context, problem, async () => {
       const errors = await callBrokers(this.context, 'restoreGroup', positions)
-      return [ErrorCode.NONE, ErrorCode.GROUP_ID_NOT_FOUND].find((one) => errors.includes(one)) ?? null
+      return [ErrorCode.NONE, ErrorCode.GROUP_ID_NOT_FOUND].find((code) => errors.includes(code)) ?? null
     })
     if (error !== ErrorCode.NONE) this.deletedGroups.add(groupId)
   }

@@ -21,8 +21,8 @@ test('a new connection always gets a slot, even if all others are waiting for re
     StreamSocket,
   ]
   const closed = (): number[] => all.flatMap(({ destroyed }, at) => (destroyed ? [at + 1] : []))
-  for (const one of [first, second, third]) connections.add(one)
-  for (const one of [first, third]) connections.begin(one, false)
+  for (const client of [first, second, third]) connections.add(client)
+  for (const client of [first, third]) connections.begin(client, false)
   connections.add(fourth)
   expect(closed()).toStrictEqual([2])
   connections.begin(fourth, false)

@@ -98,7 +98,7 @@ describe('a node with full disks', () => {
   /** Builds an image in which node 1 is full and follows node 2. `isr` decides whether its replica is in sync. */
   function cluster(others: readonly Partial<BrokerImage>[], isr = [2, 1]): ClusterImage {
     const usual = { rack: null, directories: ['disk'], fullDirectories: [], offlineDirectories: [] }
-    const brokers = [FULL, ...others].map((one, at) => [at + 1, { ...usual, id: at + 1, ...one }] as const)
+    const brokers = [FULL, ...others].map((overrides, at) => [at + 1, { ...usual, id: at + 1, ...overrides }] as const)
     const partition = { leader: 2, isr, addingReplicas: [], replicas: [1, 2], directories: ['disk', 'disk'] }
     return { partitionsOf: () => [partition], brokers: new Map(brokers) } as unknown as ClusterImage
   }

@@ -195,7 +195,9 @@ describe('a secure node', () => {
     const end = Date.parse(new X509Certificate(own.certificate).validTo) / 1000
     const listeners = ['LOGIN', 'CERTIFICATES', 'CONTROLLER']
     expect(ends.toSorted()).toEqual(
-      listeners.map((one) => `millrace_certificate_end_timestamp_seconds{listener="${one}"} ${end}`).toSorted(),
+      listeners
+        .map((listener) => `millrace_certificate_end_timestamp_seconds{listener="${listener}"} ${end}`)
+        .toSorted(),
     )
   })
 

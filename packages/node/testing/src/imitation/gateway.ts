@@ -183,7 +183,10 @@ function limitVersions(
 ): readonly Uint8Array[] {
   const { value } = decodeResponse(ApiVersionsApi, Math.min(apiVersion, ApiVersionsApi.versions[1]), body)
   const apiKeys = value.apiKeys
-    .map((one) => ({ ...one, maxVersion: Math.min(one.maxVersion, versions[apiByKey(one.apiKey)?.name ?? ''] ?? -1) }))
+    .map((range) => ({
+      ...range,
+      maxVersion: Math.min(range.maxVersion, versions[apiByKey(range.apiKey)?.name ?? ''] ?? -1),
+    }))
     .filter(({ minVersion, maxVersion }) => minVersion <= maxVersion)
   const limited: ApiVersionsResponse = {
     ...value,

@@ -168,7 +168,7 @@ class Operator {
     if (failed !== undefined) throw new Error(`a rule was not created: ${failed.errorMessage}`)
     await until('the rules are known', async () => {
       const { resources } = await this.peer.ask(DescribeAclsApi, 3, ALL_RULES)
-      return resources.reduce((sum, one) => sum + one.acls.length, 0) === creations.length
+      return resources.reduce((sum, resource) => sum + resource.acls.length, 0) === creations.length
     })
   }
 }

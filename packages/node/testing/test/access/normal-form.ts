@@ -22,7 +22,7 @@ export function normalForm(response: unknown): string {
 
 function facts(value: unknown): string[] {
   if (Array.isArray(value)) {
-    const all = value.map((one: unknown) => facts(one).join(' ')).filter((text) => text !== '')
+    const all = value.map((item: unknown) => facts(item).join(' ')).filter((text) => text !== '')
     return all.length === 0 ? [] : [`[${all.sort().join(', ')}]`]
   }
   if (value === null || typeof value !== 'object' || value instanceof Uint8Array) return []

@@ -228,12 +228,14 @@ const resources = [
   { resourceType: 32, resourceName: GROUP },
 ]
 ask(protocol.DescribeConfigsApi, 4, {
-  resources: resources.map((one) => ({ ...one, configurationKeys: ['retention.ms'] })),
+  resources: resources.map((resource) => ({ ...resource, configurationKeys: ['retention.ms'] })),
   includeSynonyms: false,
   includeDocumentation: false,
 })
 ask(protocol.AlterConfigsApi, 2, {
-  resources: resources.slice(0, 1).map((one) => ({ ...one, configs: [{ name: 'retention.ms', value: '1000' }] })),
+  resources: resources
+    .slice(0, 1)
+    .map((resource) => ({ ...resource, configs: [{ name: 'retention.ms', value: '1000' }] })),
   validateOnly: true,
 })
 ask(protocol.IncrementalAlterConfigsApi, 1, {

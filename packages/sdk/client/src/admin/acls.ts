@@ -222,7 +222,7 @@ const strictFilter = objectOf<AclFilter>('a filter', filterFields, notIgnored(/.
 const narrowFilter: argument.Validator = {
   ...filter,
   expected: "a filter with at least one value; { resourceType: 'any' } selects all ACLs",
-  fits: (value) => filter.fits(value) && Object.values(value as object).some((one) => one !== undefined),
+  fits: (value) => filter.fits(value) && Object.values(value as object).some((field) => field !== undefined),
   // Reject unknown properties unless all fields are present, because one may be a misspelling of a missing field.
   parts: (value, at) => (Object.keys(fields).every((name) => name in value) ? filter : strictFilter).parts?.(value, at),
 }

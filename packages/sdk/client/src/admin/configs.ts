@@ -173,7 +173,7 @@ export function describeConfigs(
   return call.runBatch('settings', resources, (open) =>
     byBroker(open, async (broker, requested) => {
       const request = (version: number): DescribeConfigsRequest => ({
-        resources: requested.map((one) => ({ ...toWireResource(one), configurationKeys: null })),
+        resources: requested.map((resource) => ({ ...toWireResource(resource), configurationKeys: null })),
         includeSynonyms: hasSynonyms,
         includeDocumentation: isDocumented && version >= HAS_DOCUMENTATION,
       })
@@ -181,10 +181,10 @@ export function describeConfigs(
         ? call.sendToAny(DescribeConfigsApi, request)
         : call.sendToBroker(broker, DescribeConfigsApi, request))
       const byKey = new Map(results.map((result) => [resourceKey(result), result]))
-      return requested.map((one) => {
-        const result = byKey.get(resourceKey(toWireResource(one)))
+      return requested.map((resource) => {
+        const result = byKey.get(resourceKey(toWireResource(resource)))
         return captureOutcome(() => {
-          checkTopicResponse(result, formatResource(one))
+          checkTopicResponse(result, formatResource(resource))
           return (result?.configs ?? []).map((entry) => ({
             name: entry.name,
             value: entry.value,
@@ -219,11 +219,14 @@ export async function alterConfigs(
   resources: readonly ConfigChanges[],
   validateOnly = false,
 ): Promise<readonly Outcome<void>[]> {
-  const converted = resources.map((one) => ({ ...one, changes: convertUnits(one.changes, formatResource(one)) }))
+  const converted = resources.map((resource) => ({
+    ...resource,
+    changes: convertUnits(resource.changes, formatResource(resource)),
+  }))
   return sendChanges(call, converted, IncrementalAlterConfigsApi, (requested) => ({
-    resources: requested.map((one) => ({
-      ...toWireResource(one),
-      configs: Object.entries(one.changes).map(([name, change]) => ({ name, ...toAlterOp(change) })),
+    resources: requested.map((resource) => ({
+      ...toWireResource(resource),
+      configs: Object.entries(resource.changes).map(([name, change]) => ({ name, ...toAlterOp(change) })),
     })),
     validateOnly,
   }))
@@ -234,11 +237,14 @@ async function replaceConfigs(
   resources: readonly ConfigReplacement[],
   validateOnly = false,
 ): Promise<readonly Outcome<void>[]> {
-  const converted = resources.map((one) => ({ ...one, configs: convertUnits(one.configs, formatResource(one)) }))
+  const converted = resources.map((resource) => ({
+    ...resource,
+    configs: convertUnits(resource.configs, formatResource(resource)),
+  }))
   return sendChanges(call, converted, AlterConfigsApi, (requested) => ({
-    resources: requested.map((one) => ({
-      ...toWireResource(one),
-      configs: Object.entries(one.configs).map(([name, value]) => ({ name, value })),
+    resources: requested.map((resource) => ({
+      ...toWireResource(resource),
+      configs: Object.entries(resource.configs).map(([name, value]) => ({ name, value })),
     })),
     validateOnly,
   }))
@@ -261,8 +267,8 @@ function sendChanges<I extends ConfigResource, Q>(
       // back.
       if (isDown && responses.some(({ errorCode }) => errorCode === ErrorCode.INVALID_REQUEST))
         throw new ConnectionError(`broker ${broker} is not running`)
-      return requested.map((one) =>
-        toChangeOutcome(responses.find(matchesResource(one)), formatResource(one), checkTopicResponse),
+      return requested.map((resource) =>
+        toChangeOutcome(responses.find(matchesResource(resource)), formatResource(resource), checkTopicResponse),
       )
     }),
   )
@@ -295,7 +301,7 @@ async function byBroker<I extends ConfigResource, R>(
       for (const [at, one] of requested.entries()) found.set(one, outcomes[at] as Outcome<R>)
     }),
   )
-  return resources.map((one) => found.get(one) as Outcome<R>)
+  return resources.map((resource) => found.get(resource) as Outcome<R>)
 }
 
 function toWireResource({ type, name = '' }: ConfigResource): {

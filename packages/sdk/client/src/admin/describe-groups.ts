@@ -86,20 +86,20 @@ async function describeAll(
       if (OF_ANOTHER_TYPE.has(group.errorCode)) continue
       found.set(
         group.groupId,
-        toOutcome(group, group.groupId, (one) => fromConsumerGroup(one, coordinator, options)),
+        toOutcome(group, group.groupId, (described) => fromConsumerGroup(described, coordinator, options)),
       )
     }
   }
   const others = groupIds.filter((groupId) => !found.has(groupId))
   if (others.length === 0) return found
   const { groups } = await connection.send(DescribeGroupsApi, { groups: others, includeAuthorizedOperations: false })
-  const byId = new Map(groups.map((one) => [one.groupId, one]))
+  const byId = new Map(groups.map((described) => [described.groupId, described]))
   for (const groupId of others) {
     const group = byId.get(groupId)
     const response = group?.errorCode === ErrorCode.GROUP_ID_NOT_FOUND ? { ...group, errorCode: ErrorCode.NONE } : group
     found.set(
       groupId,
-      toOutcome(response, groupId, (one) => fromClassicGroup(one, coordinator, options)),
+      toOutcome(response, groupId, (described) => fromClassicGroup(described, coordinator, options)),
     )
   }
   const unknown = others.filter((groupId) => isDead(found.get(groupId)))
@@ -120,7 +120,7 @@ export async function describeShareGroups(
       .filter(({ errorCode }) => !OF_ANOTHER_TYPE.has(errorCode))
       .map((group) => [
         group.groupId,
-        toOutcome(group, group.groupId, (one) => fromShareGroup(one, coordinator, options)),
+        toOutcome(group, group.groupId, (described) => fromShareGroup(described, coordinator, options)),
       ]),
   )
 }

@@ -84,11 +84,11 @@ export async function computeLag(
   )
   const firsts = await firstRecords(call, behind)
   const nexts = new Map(behind.map((topicPartition, at) => [partitionKey(topicPartition), firsts[at]?.offset]))
-  const partitions = known.map((one) => {
-    const { offset, end } = one
-    const lag = offset === null || end === null ? null : Math.max(0, end - (nexts.get(partitionKey(one)) ?? offset))
-    const unfinished = lag === null ? null : Math.min(lag, reported.get(partitionKey(one)) ?? lag)
-    return { ...one, lag: unfinished, member: readers.get(partitionKey(one)) ?? null }
+  const partitions = known.map((entry) => {
+    const { offset, end } = entry
+    const lag = offset === null || end === null ? null : Math.max(0, end - (nexts.get(partitionKey(entry)) ?? offset))
+    const unfinished = lag === null ? null : Math.min(lag, reported.get(partitionKey(entry)) ?? lag)
+    return { ...entry, lag: unfinished, member: readers.get(partitionKey(entry)) ?? null }
   })
   return { total: partitions.reduce((sum, { lag }) => sum + (lag ?? 0), 0), partitions }
 }

@@ -258,7 +258,7 @@ export class GroupAdmin {
   private deleteOne(call: AdminCall, groupId: string): Promise<void> {
     return this.change(call, groupId, async (connection, uncertain) => {
       const { results } = await connection.send(DeleteGroupsApi, { groupsNames: [groupId] })
-      const result = results.find((one) => one.groupId === groupId)
+      const result = results.find((entry) => entry.groupId === groupId)
       if (!(uncertain && result?.errorCode === ErrorCode.GROUP_ID_NOT_FOUND)) checkResponse(result, `group ${groupId}`)
     }).catch(rethrowNeeding('delete'))
   }
@@ -380,7 +380,7 @@ function toLeavingMember(
 }
 
 function matchesFilter(wanted: readonly string[] | undefined, value: string): boolean {
-  return wanted === undefined || wanted.some((one) => one.toLowerCase() === value.toLowerCase())
+  return wanted === undefined || wanted.some((allowed) => allowed.toLowerCase() === value.toLowerCase())
 }
 
 interface TopicResult {

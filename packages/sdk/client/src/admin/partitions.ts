@@ -88,7 +88,10 @@ export function electLeaders(
       timeoutMs: call.requestTimeoutMs,
     })
     checkResponse(response, 'elections')
-    const named = response.replicaElectionResults.map((one) => ({ name: one.topic, partitions: one.partitionResult }))
+    const named = response.replicaElectionResults.map((entry) => ({
+      name: entry.topic,
+      partitions: entry.partitionResult,
+    }))
     const results = indexResults(named, ({ partitionId }) => partitionId)
     return open.map((one) => electionOutcome(results.get(partitionKey(one)), formatPartition(one)))
   })

@@ -77,7 +77,7 @@ export async function partitionOffsets(
   const queries = partitions.map(({ topic, partition }) => ({ topic, partition, timestamp }))
   const options = { ...offsetOptions(call), committedOnly: at === 'last-stable', isLogEnd: at === 'log-end' }
   const found = await list(call.cluster, queries, options)
-  return found.map((one) => (one === null || one.offset < 0 ? null : one.offset))
+  return found.map((entry) => (entry === null || entry.offset < 0 ? null : entry.offset))
 }
 
 /**
@@ -113,7 +113,7 @@ export async function offsetsAt(
   const { partitions } = await call.cluster.topicWith(Number.POSITIVE_INFINITY, topic, call.retryPolicy.signal)
   const queries = partitions.map(({ partition }) => ({ topic, partition, timestamp }))
   const found = await listOffsets(call.cluster, queries, offsetOptions(call))
-  return found.map((one) => (one.offset < 0 ? null : one))
+  return found.map((entry) => (entry.offset < 0 ? null : entry))
 }
 
 /** Deletes records at the leaders. Resolves with the new log start offsets. */
@@ -210,13 +210,13 @@ export function abortTransactions(
         transactionVersion: 0,
       })),
     })
-    return requested.map((one) => {
-      const ofProducer = markers.filter(({ producerId }) => producerId === one.producerId)
+    return requested.map((transaction) => {
+      const ofProducer = markers.filter(({ producerId }) => producerId === transaction.producerId)
       const results = indexResults(
         ofProducer.flatMap(({ topics }) => topics),
         ({ partitionIndex }) => partitionIndex,
       )
-      return toChangeOutcome(results.get(partitionKey(one)), formatPartition(one))
+      return toChangeOutcome(results.get(partitionKey(transaction)), formatPartition(transaction))
     })
   })
 }
@@ -267,11 +267,11 @@ function sendToLeaders<I extends TopicPartition, R>(
     )
     const found = new Map<I, Outcome<R>>()
     const led: I[] = []
-    for (const one of open) {
+    for (const item of open) {
       const error =
-        unknown.get(one.topic) ?? recreatedError(call, one, unanswered.get(one)) ?? unavailableError(call, one)
-      if (error === null) led.push(one)
-      else found.set(one, error)
+        unknown.get(item.topic) ?? recreatedError(call, item, unanswered.get(item)) ?? unavailableError(call, item)
+      if (error === null) led.push(item)
+      else found.set(item, error)
     }
     await Promise.all(
       [...Map.groupBy(led, ({ topic, partition }) => cluster.leader(topic, partition))].map(
@@ -284,9 +284,9 @@ function sendToLeaders<I extends TopicPartition, R>(
         },
       ),
     )
-    const moved = open.filter((one) => isRetriable(found.get(one))).map(({ topic }) => topic)
+    const moved = open.filter((item) => isRetriable(found.get(item))).map(({ topic }) => topic)
     if (moved.length > 0) await cluster.refresh([...new Set(moved)]).catch(() => undefined)
-    return open.map((one) => found.get(one) as Outcome<R>)
+    return open.map((item) => found.get(item) as Outcome<R>)
   })
 }
 

@@ -154,14 +154,14 @@ export class ScramAdmin {
 }
 
 /** A broker setting whose presence shows that the broker can import credentials. */
-const KNOWN_WITH = 'producer.id.first'
+const IMPORT_MARKER_SETTING = 'producer.id.first'
 
 async function checkImports(call: AdminCall): Promise<void> {
   await call.retry('brokers', () => call.cluster.refreshBrokers())
   const name = String(call.cluster.brokerIds[0])
   const [settings] = await describeConfigs(call, [{ type: 'broker', name }], { documentation: false })
   if (settings instanceof Error) throw settings
-  if (settings?.some(({ name }) => name === KNOWN_WITH) === true) return
+  if (settings?.some(({ name }) => name === IMPORT_MARKER_SETTING) === true) return
   throw new KafkaError(
     ErrorCode.UNSUPPORTED_VERSION,
     'SCRAM credentials',

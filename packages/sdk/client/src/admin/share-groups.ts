@@ -68,7 +68,7 @@ export class ShareGroupAdmin {
     const ask = async (connection: Connection): Promise<void> => {
       const response = await send(connection, DeleteShareGroupOffsetsApi, request)
       checkResponse(response, `group ${groupId}`)
-      const results = new Map(response.responses.map((one) => [one.topicName, one]))
+      const results = new Map(response.responses.map((entry) => [entry.topicName, entry]))
       for (const topic of topics)
         checkTopicResponse(results.get(topic), `offsets of group ${groupId} for topic ${topic}`)
     }
@@ -100,7 +100,7 @@ export async function alterShareOffsets(
   checkResponse(response, `group ${groupId}`)
   const results = new Map(
     response.responses.flatMap(({ topicName, partitions }) =>
-      partitions.map((one) => [`${topicName}/${one.partitionIndex}`, one] as const),
+      partitions.map((entry) => [`${topicName}/${entry.partitionIndex}`, entry] as const),
     ),
   )
   for (const { topic, partition } of offsets)
@@ -127,10 +127,10 @@ function readOffsets(
   if (group?.errorCode === ErrorCode.GROUP_ID_NOT_FOUND) return []
   checkResponse(group, `offsets of group ${groupId}`)
   const offsets = (group?.topics ?? []).flatMap(({ topicName: topic, partitions }) =>
-    partitions.flatMap((one) => {
-      const { partitionIndex: partition, startOffset: offset, leaderEpoch, lag } = one
-      if (DELETED.has(one.errorCode)) return []
-      checkResponse(one, offsetText(groupId, topic, partition))
+    partitions.flatMap((entry) => {
+      const { partitionIndex: partition, startOffset: offset, leaderEpoch, lag } = entry
+      if (DELETED.has(entry.errorCode)) return []
+      checkResponse(entry, offsetText(groupId, topic, partition))
       return offset < 0 ? [] : [{ topic, partition, offset, leaderEpoch, lag: lag < 0 ? null : lag }]
     }),
   )

@@ -65,9 +65,9 @@ export async function createTopics(
   }
   const isDone = async ({ code }: KafkaError, topic: NewTopic): Promise<boolean> =>
     !validateOnly && code === ErrorCode.TOPIC_ALREADY_EXISTS && !(await hasOtherPartitions(call, topic))
-  const converted = topics.map((one): NewTopic => ({
-    ...one,
-    configs: convertUnits(one.configs ?? {}, `topic ${one.name}`),
+  const converted = topics.map((newTopic): NewTopic => ({
+    ...newTopic,
+    configs: convertUnits(newTopic.configs ?? {}, `topic ${newTopic.name}`),
   }))
   const outcomes = await call.runMutations('creation of topics', converted, attempt, isDone)
   const created = topics.filter((_, at) => !(outcomes[at] instanceof Error))

@@ -130,7 +130,9 @@ export class TransactionAdmin {
     // Check again, because a transaction unknown to the coordinators may simply have completed between the two
     // requests.
     const still = await this.withoutIds(unknown, options)
-    return open.filter((one) => one.transactionalId !== null || still.some((two) => isSame(one, two)))
+    return open.filter(
+      (transaction) => transaction.transactionalId !== null || still.some((two) => isSame(transaction, two)),
+    )
   }
 
   /** Aborts the open transactions of these transactional ids, and fences their producers. Rejects with `BatchError` if any fails. */
@@ -218,7 +220,7 @@ const FENCED_TIMEOUT_MS = 60_000
 
 async function describeTransaction(connection: Connection, transactionalId: string): Promise<TransactionDescription> {
   const { transactionStates } = await connection.send(DescribeTransactionsApi, { transactionalIds: [transactionalId] })
-  const found = transactionStates.find((one) => one.transactionalId === transactionalId)
+  const found = transactionStates.find((entry) => entry.transactionalId === transactionalId)
   checkResponse(found, `transactional id ${transactionalId}`)
   const state = found as NonNullable<typeof found>
   return {

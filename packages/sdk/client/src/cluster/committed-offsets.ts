@@ -122,7 +122,7 @@ export async function sendOffsetFetch(
       : { groupId: '', topics: [], groups: [{ groupId, memberId: null, memberEpoch: -1, topics }], requireStable },
   )
   const names = new Map(topics?.map(({ name, topicId }) => [topicId, name]))
-  const group = response.groups.length > 0 ? response.groups.find((one) => one.groupId === groupId) : response
+  const group = response.groups.length > 0 ? response.groups.find((entry) => entry.groupId === groupId) : response
   checkResponse(group, `offsets of group ${groupId}`)
   return (group?.topics ?? []).flatMap((topic) =>
     topic.partitions.map(({ partitionIndex, committedOffset, committedLeaderEpoch, metadata, ...result }) => ({

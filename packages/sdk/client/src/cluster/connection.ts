@@ -304,7 +304,8 @@ export class Connection {
     const id = this.correlationId
     return new Promise((resolve, reject) => {
       const late = (): void => {
-        const isOpen = this.waiting.includes(waiting) || this.held?.some((one) => one.waiting === waiting) === true
+        const isOpen =
+          this.waiting.includes(waiting) || this.held?.some((outgoing) => outgoing.waiting === waiting) === true
         if (isOpen)
           this.fail(new TimeoutError(`${this.name} did not respond to the ${api.name} request within ${timeoutMs} ms`))
       }
@@ -404,7 +405,7 @@ export class Connection {
     const isClosed = error instanceof ClosedError
     if (this.connected && !isClosed) this.options.telemetry.connection({ broker: this.name, state: 'lost', error })
     const held = this.held?.splice(0) ?? []
-    for (const waiting of [...this.waiting.splice(0), ...held.flatMap((one) => one.waiting ?? [])]) {
+    for (const waiting of [...this.waiting.splice(0), ...held.flatMap((outgoing) => outgoing.waiting ?? [])]) {
       waiting.timer.cancel()
       if (!isClosed) this.report(waiting, error)
       waiting.reject(error)

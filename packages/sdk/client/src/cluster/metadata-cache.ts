@@ -155,7 +155,7 @@ export class MetadataCache {
     // them.
     const topicId = fresh.topicId === ZERO_UUID ? present : fresh.topicId
     const known = this.topics.get(name)
-    const seen = ids.find((one) => one.topicId === topicId)?.leaderEpoch
+    const seen = ids.find((entry) => entry.topicId === topicId)?.leaderEpoch
     const leaderEpoch = Math.max(seen ?? -1, fresh.partitions[0]?.leaderEpoch ?? -1)
     // An undeleted topic is the newest one, even if it has a former id or fewer partitions.
     const isUndeleted = seen !== undefined && seen >= 0 && leaderEpoch > seen + UNDELETED_EPOCHS
@@ -166,7 +166,10 @@ export class MetadataCache {
     }
     if (topicId !== ZERO_UUID) {
       this.formerSince.delete(name)
-      this.ids.set(name, [...ids.filter((one) => one.topicId !== topicId), { topicId, leaderEpoch }].slice(-MAX_IDS))
+      this.ids.set(
+        name,
+        [...ids.filter((entry) => entry.topicId !== topicId), { topicId, leaderEpoch }].slice(-MAX_IDS),
+      )
     }
     this.missing.delete(name)
     const isSame = known !== undefined && !isUndeleted && (known.topicId === topicId || known.topicId === ZERO_UUID)

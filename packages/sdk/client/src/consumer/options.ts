@@ -139,7 +139,7 @@ export function consumerSettings<K, V>(options: ConsumerOptions<K, V>, retryTime
 }
 
 function checkAssignment(assign: readonly Assignment[]): void {
-  for (const [topic, own] of Map.groupBy(assign, (one) => one.topic)) {
+  for (const [topic, own] of Map.groupBy(assign, (assignment) => assignment.topic)) {
     const partitions = new Set(own.map(({ partition }) => partition))
     if (own.length === 1 || (partitions.size === own.length && !partitions.has(undefined))) continue
     throw new MillraceError('CONFIG_INVALID', `topic ${topic} is assigned twice`, {

@@ -219,7 +219,8 @@ export class Scheduler {
     if (this.budget.bytes < this.limit) this.shortSince = null
     if (!this.isStarving) return Number.POSITIVE_INFINITY
     const isShort =
-      this.budget.bytes >= this.limit && cursors.some((one) => this.isStarved(one, cursors) || this.isOutOfMemory(one))
+      this.budget.bytes >= this.limit &&
+      cursors.some((candidate) => this.isStarved(candidate, cursors) || this.isOutOfMemory(candidate))
     let dueMs = Number.POSITIVE_INFINITY
     for (const cursor of this.waiting.cursors) {
       const { owner, queue } = cursor

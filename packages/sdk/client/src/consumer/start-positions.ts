@@ -34,7 +34,7 @@ export async function startPositions(
   options: StartOptions,
 ): Promise<readonly Start[]> {
   const starts: Start[] = []
-  for (const one of assign) starts.push(...(await expandAssignment(cluster, one, options)))
+  for (const assignment of assign) starts.push(...(await expandAssignment(cluster, assignment, options)))
   const beganAt = cluster.world.wallMs()
   const located = new Set(await locate(cluster, starts, options))
   if (options.signal.aborted) throw new ClosedError('the consumer was closed')
@@ -58,8 +58,8 @@ async function expandAssignment(
       `partition ${partition} of topic ${topic}`,
       `it has partitions 0 to ${partitions.length - 1}`,
     )
-  return Array.from(partition === undefined ? partitions.keys() : [partition], (one) => ({
-    topicPartition: { topic, partition: one },
+  return Array.from(partition === undefined ? partitions.keys() : [partition], (index) => ({
+    topicPartition: { topic, partition: index },
     from,
     range: { ...WHOLE_LOG, topicId, end: to, untilEnd },
   }))

@@ -112,7 +112,7 @@ const UNKNOWN: DeadLetterFailure = {
 export function parseDeadLetter(record: ConsumedRecord): DeadLetter {
   const { topic, partition, offset, timestamp, value } = record
   // Writers append their headers, so the last recognized header identifies the most recent writer.
-  const writer = record.headers.map(detectWriter).findLast((one) => one !== undefined)
+  const writer = record.headers.map(detectWriter).findLast((detected) => detected !== undefined)
   const { fields, headers } = split(record.headers, writer)
   const failure = { ...UNKNOWN, ...writer?.failure(fields) }
   const key = hasSubstituteKey(record, failure) ? null : record.key

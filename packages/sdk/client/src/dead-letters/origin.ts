@@ -99,10 +99,10 @@ export class TransactionPlanner {
    */
   split<T extends { readonly record: Payload }>(records: readonly T[]): (readonly T[])[] {
     const parts: T[][] = [[]]
-    for (const one of records) {
-      const [bytes, hasKey] = [payloadSize(one.record), one.record.key !== null]
-      if (bytes <= this.safeBytes && (hasKey || this.acceptsNullKey)) parts.at(-1)?.push(one)
-      else parts.push([one], [])
+    for (const item of records) {
+      const [bytes, hasKey] = [payloadSize(item.record), item.record.key !== null]
+      if (bytes <= this.safeBytes && (hasKey || this.acceptsNullKey)) parts.at(-1)?.push(item)
+      else parts.push([item], [])
       this.acceptsNullKey ||= !hasKey
       if (!this.isLimitKnown) this.safeBytes = Math.max(this.safeBytes, bytes)
     }
@@ -163,7 +163,8 @@ async function each<T>(request: Promise<readonly T[]>): Promise<readonly (T | un
   try {
     return await request
   } catch (error) {
-    if (error instanceof BatchError) return error.outcomes.map((one) => (one instanceof Error ? undefined : (one as T)))
+    if (error instanceof BatchError)
+      return error.outcomes.map((outcome) => (outcome instanceof Error ? undefined : (outcome as T)))
     if (error instanceof KafkaError) return []
     throw error
   }

@@ -124,11 +124,11 @@ class SendBackRun {
     let batch: Outgoing[] = []
     let bytes = 0
     for await (const letters of selection.batches(marks)) {
-      for (const one of letters) {
-        if (this.skip(one)) continue
-        this.taken.add(one.first)
-        batch.push(outgoing(one, origin))
-        bytes += payloadSize(one.letter)
+      for (const selected of letters) {
+        if (this.skip(selected)) continue
+        this.taken.add(selected.first)
+        batch.push(outgoing(selected, origin))
+        bytes += payloadSize(selected.letter)
         if (batch.length < maxRecords && bytes < TRANSACTION_BYTES) continue
         yield batch
         batch = []
@@ -150,16 +150,16 @@ class SendBackRun {
   }
 
   private predict(batch: readonly Outgoing[]): void {
-    for (const one of batch) {
-      const error = expectedRejection(this.deps.origin, one.record)
-      if (error !== null) return this.reject(one, error)
+    for (const item of batch) {
+      const error = expectedRejection(this.deps.origin, item.record)
+      if (error !== null) return this.reject(item, error)
       this.sent++
     }
   }
 
   private async send(batch: readonly Outgoing[]): Promise<void> {
     const producer = this.producer ?? (await this.takeOver())
-    const unsent = batch.filter((one) => !this.deps.marks.has(one) && !this.deps.marks.has(one.first))
+    const unsent = batch.filter((item) => !this.deps.marks.has(item) && !this.deps.marks.has(item.first))
     this.skipped.alreadySent += batch.length - unsent.length
     if (unsent.length === 0) return
     await this.throttle(unsent.length)
@@ -202,7 +202,7 @@ class SendBackRun {
   private async commit(producer: Producer, batch: readonly Outgoing[]): Promise<void> {
     const { signal } = this.options
     if (signal?.aborted === true) throw new AbortError('sending dead letters back', signal)
-    const { records, committed } = this.deps.marks.mark(batch.flatMap((one) => [one, one.first]))
+    const { records, committed } = this.deps.marks.mark(batch.flatMap((item) => [item, item.first]))
     try {
       this.markOffset = await producer.transaction(
         async (transaction) => {

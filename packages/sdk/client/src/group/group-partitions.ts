@@ -218,7 +218,7 @@ export class GroupPartitions implements RebalanceListener {
       if (known.length === 0) return
       const responses = await offsets.fetch(known)
       if ([...responses.values()].some((found) => 'offset' in found && found.offset < 0)) await groupStart.loadMarks()
-      for (const { owned, topicId } of known.filter((one) => isInitializing(one.owned))) {
+      for (const { owned, topicId } of known.filter((entry) => isInitializing(entry.owned))) {
         const found = responses.get(partitionKey(owned)) as CommittedOffset | KafkaError
         if (found instanceof KafkaError) this.failUnlessTransient(found)
         else this.seekToCommitted(owned, topicId, found)

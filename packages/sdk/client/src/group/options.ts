@@ -191,7 +191,7 @@ export function groupSettings<K, V>(options: GroupConsumerOptions<K, V>): GroupS
   check('client.consumer', GROUP_CONSUMER_OPTIONS, options)
   const settings: GroupSettings = withDefaults(DEFAULTS, options)
   const assignor = options.assignor === 'round-robin' ? [roundRobinAssignor] : (options.assignor ?? DEFAULTS.assignor)
-  if (typeof assignor !== 'string') for (const one of assignor) check('client.consumer: assignor', ASSIGNOR, one)
+  if (typeof assignor !== 'string') for (const custom of assignor) check('client.consumer: assignor', ASSIGNOR, custom)
   else if (options.onMembership === undefined) return settings
   if (options.protocol !== 'consumer') return { ...settings, assignor, protocol: 'classic' }
   const option = typeof assignor === 'string' ? 'onMembership' : 'this assignor'

@@ -261,7 +261,7 @@ export class ProducerBatch {
 
   /** Returns the batch that holds a record now, following any splits. */
   findBatch(record: Withdrawal): ProducerBatch {
-    const part = this.parts.find((one) => one.indexOf(record) >= 0)
+    const part = this.parts.find((candidate) => candidate.indexOf(record) >= 0)
     return part?.findBatch(record) ?? this
   }
 

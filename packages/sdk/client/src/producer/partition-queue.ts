@@ -316,7 +316,7 @@ export class PartitionQueue {
 
   /** Removes a batch whose records were all withdrawn. */
   remove(batch: ProducerBatch): void {
-    this.batches = this.batches.filter((one) => one !== batch)
+    this.batches = this.batches.filter((other) => other !== batch)
   }
 
   /** Removes and returns all waiting batches. */

@@ -166,8 +166,8 @@ export class Supply {
     // Fetch topics with long and short jobs alternately, or a backlog of long jobs would use up the demand for short
     // ones.
     const total = recordsFor(wanted)
-    const { long = [], short = [] } = Object.groupBy(wanted, (one) =>
-      this.backlogs.has(one.topic) && Math.max(one.tolerated, recordsFor([one])) < total ? 'long' : 'short',
+    const { long = [], short = [] } = Object.groupBy(wanted, (entry) =>
+      this.backlogs.has(entry.topic) && Math.max(entry.tolerated, recordsFor([entry])) < total ? 'long' : 'short',
     )
     const isLongNext = short.length === 0 || (long.length > 0 && short.some(({ topic }) => this.lastFetched.has(topic)))
     const chosen = isLongNext ? long : short

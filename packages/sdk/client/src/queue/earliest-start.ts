@@ -54,7 +54,7 @@ export class EarliestStart {
     if (this.confirmed.has(leader)) return null
     if (
       refusal !== null &&
-      [...partitions].every((one) => refusal.started.has(sharePartitionKey(one.topicId, one.partition)))
+      [...partitions].every((entry) => refusal.started.has(sharePartitionKey(entry.topicId, entry.partition)))
     )
       return null
     return this.confirm(leader, connection).catch((error: unknown) => {

@@ -14,7 +14,7 @@ export function sharePartitionKey(topicId: string, partition: number): string {
 }
 
 export function byKey(partitions: readonly SharePartition[]): Map<string, SharePartition> {
-  return new Map(partitions.map((one) => [sharePartitionKey(one.topicId, one.partition), one]))
+  return new Map(partitions.map((entry) => [sharePartitionKey(entry.topicId, entry.partition), entry]))
 }
 
 /** The memory overhead of a job, in addition to its record's content. */

@@ -29,7 +29,8 @@ export async function checkReadAccess(deps: ConfigDeps, topics: readonly string[
     byLeader.delete(-1)
     await Promise.allSettled(
       Array.from(byLeader, async ([leader, own]) => {
-        for (const topic of await findUnreadable(call, leader, new Set(own.map((one) => one.topic)))) denied.add(topic)
+        for (const topic of await findUnreadable(call, leader, new Set(own.map((entry) => entry.topic))))
+          denied.add(topic)
       }),
     )
   }

@@ -27,8 +27,8 @@ export function buildTopics(
   const all = new Map<string, Pick<PartitionAcknowledgements, 'sharePartition' | 'ranges'>>()
   for (const sharePartition of fetched)
     all.set(sharePartitionKey(sharePartition.topicId, sharePartition.partition), { sharePartition, ranges: [] })
-  for (const one of acknowledgements)
-    all.set(sharePartitionKey(one.sharePartition.topicId, one.sharePartition.partition), one)
+  for (const ack of acknowledgements)
+    all.set(sharePartitionKey(ack.sharePartition.topicId, ack.sharePartition.partition), ack)
   return Array.from(
     Map.groupBy(all.values(), ({ sharePartition }) => sharePartition.topicId),
     ([topicId, own]) => ({
@@ -54,7 +54,7 @@ export function indexPartitions<P extends { readonly partitionIndex: number }>(
 ): ReadonlyMap<string, P> {
   return new Map(
     responses.flatMap(({ topicId, partitions }) =>
-      partitions.map((one) => [sharePartitionKey(topicId, one.partitionIndex), one]),
+      partitions.map((result) => [sharePartitionKey(topicId, result.partitionIndex), result]),
     ),
   )
 }

@@ -266,18 +266,18 @@ export class ShareSession {
     resultOf: (key: string) => ErrorFields | undefined,
   ): void {
     const { world, telemetry } = this.deps.cluster.options
-    for (const one of sent) {
+    for (const ack of sent) {
       const error = partitionError(
-        one.sharePartition,
-        resultOf(sharePartitionKey(one.sharePartition.topicId, one.sharePartition.partition)),
+        ack.sharePartition,
+        resultOf(sharePartitionKey(ack.sharePartition.topicId, ack.sharePartition.partition)),
       )
-      if (one.finished.length > 0) telemetry.counts[error === null ? 'commits' : 'commitErrors']++
-      if (error === null) this.locks.confirmed(one, sentMs + this.lockMs)
-      else if (this.isForbidden(one, error)) this.locks.add(one.sharePartition, { jobs: one.finished, gaps: one.gaps })
-      else if (!keepsLocks(error)) this.locks.failed(one, error)
+      if (ack.finished.length > 0) telemetry.counts[error === null ? 'commits' : 'commitErrors']++
+      if (error === null) this.locks.confirmed(ack, sentMs + this.lockMs)
+      else if (this.isForbidden(ack, error)) this.locks.add(ack.sharePartition, { jobs: ack.finished, gaps: ack.gaps })
+      else if (!keepsLocks(error)) this.locks.failed(ack, error)
       else {
-        this.locks.failed({ ...one, renewed: [] }, error)
-        if (one.renewed.length > 0) this.renewNotBeforeMs = world.now() + RENEW_AGAIN * this.lockMs
+        this.locks.failed({ ...ack, renewed: [] }, error)
+        if (ack.renewed.length > 0) this.renewNotBeforeMs = world.now() + RENEW_AGAIN * this.lockMs
       }
     }
   }
@@ -348,7 +348,7 @@ export class ShareSession {
   private failed(sent: readonly PartitionAcknowledgements[], error: Error): undefined {
     const { cluster, refreshTopic, fail } = this.deps
     cluster.options.telemetry.counts.commitErrors += sent.filter(({ finished }) => finished.length > 0).length
-    for (const one of sent) this.locks.failed(one, error)
+    for (const ack of sent) this.locks.failed(ack, error)
     this.reset(error)
     if (this.isClosed) return
     // An unsupported API is not fatal, because other leaders remain usable during a rolling upgrade or downgrade.

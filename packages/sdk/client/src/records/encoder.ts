@@ -124,7 +124,9 @@ export class RecordEncoder<K, V> {
   encode(record: ProducerRecord<K, V>): ProducerRecord | Promise<ProducerRecord | Error> {
     if (!this.mustPrepare) return this.encodeNow(record)
     const { key, value } = this.formats
-    const missing = [prepare(record, 'key', key), prepare(record, 'value', value)].filter((one) => one !== undefined)
+    const missing = [prepare(record, 'key', key), prepare(record, 'value', value)].filter(
+      (loading) => loading !== undefined,
+    )
     if (missing.length === 0) return this.encodeNow(record)
     const { hasCustomPartitioner } = this
     const sent = snapshot(record)

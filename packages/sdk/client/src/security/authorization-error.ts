@@ -114,9 +114,10 @@ export function findAuthorizationError(error: unknown): Error | null {
 
 /** Whether an error was caused by the application's permissions or credentials, rather than by the current record. */
 export function isAccessError(error: unknown): boolean {
-  const isRejectedLogin = (one: Error): boolean =>
-    one instanceof CertificateError || (one instanceof KafkaError && one.code === ErrorCode.SASL_AUTHENTICATION_FAILED)
-  return findCause(error, (one) => isDenial(one) || isRejectedLogin(one) || hasNoCredentials(one)) !== null
+  const isRejectedLogin = (cause: Error): boolean =>
+    cause instanceof CertificateError ||
+    (cause instanceof KafkaError && cause.code === ErrorCode.SASL_AUTHENTICATION_FAILED)
+  return findCause(error, (cause) => isDenial(cause) || isRejectedLogin(cause) || hasNoCredentials(cause)) !== null
 }
 
 /** Whether a password or token callback has failed permanently. */
@@ -133,7 +134,7 @@ function isDenial(error: Error): boolean {
 function findCause(error: unknown, matches: (error: Error) => boolean): Error | null {
   let level = new Set([error])
   for (let depth = 0; depth < MAX_DEPTH && level.size > 0; depth++) {
-    const errors = [...level].filter((one) => one instanceof Error)
+    const errors = [...level].filter((cause) => cause instanceof Error)
     const found = errors.find(matches)
     if (found !== undefined) return found
     level = new Set(errors.flatMap(causes))

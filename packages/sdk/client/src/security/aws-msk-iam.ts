@@ -84,7 +84,7 @@ const BROKER_REGION = /\.kafka(?:-serverless)?\.([a-z\d-]+)\.amazonaws\.com(?:\.
  */
 export function awsMskIam(options: AwsMskIamOptions = {}): CustomSasl {
   check('awsMskIam', OPTIONS, options)
-  if ([options.profile, options.roleArn, options.credentials].filter((one) => one !== undefined).length > 1)
+  if ([options.profile, options.roleArn, options.credentials].filter((source) => source !== undefined).length > 1)
     throw new MillraceError(
       'CONFIG_INVALID',
       'IAM authentication takes only one of a profile, a role and an access key',

@@ -16,7 +16,7 @@ export function saslFrom(settings: ClientSettings): SaslOptions {
   const cloud = cloudMechanism(settings, module)
   if (cloud !== null) return cloud
   const name = settings.get('sasl.mechanism')
-  const mechanism = MECHANISMS.find((one) => one === name?.toUpperCase())
+  const mechanism = MECHANISMS.find((known) => known === name?.toUpperCase())
   const choices = `Use one of ${MECHANISMS.join(', ')}, AWS_MSK_IAM.`
   if (mechanism === undefined)
     throw settings.invalid('sasl.mechanism', name === null ? 'is missing' : `cannot be ${name}`, choices)

@@ -80,8 +80,8 @@ function ownSubject(secureContext: SecureContext): string | null {
 function buildSecureContext(options: SecureContextOptions): ReturnType<typeof createSecureContext> {
   if (options.cert !== undefined && options.key === undefined)
     throw new MillraceError('CONFIG_INVALID', 'createClient: tls.cert needs its private key in tls.key')
-  for (const one of [options.ca ?? []].flat()) {
-    const pem = pemText(one)
+  for (const ca of [options.ca ?? []].flat()) {
+    const pem = pemText(ca)
     if (!pem.includes('-----BEGIN '))
       throw new MillraceError('CONFIG_INVALID', `createClient: tls.ca ${NO_PEM[0]}`, { fix: NO_PEM[1] })
     if (!hasCertificate(pem))

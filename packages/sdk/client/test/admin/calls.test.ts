@@ -214,7 +214,7 @@ describe('the admin', () => {
       IncrementalAlterConfigsApi,
       ({ request, broker }) => {
         for (const { resourceName } of request.resources) requested.push(`${resourceName} at ${broker}`)
-        const responses = request.resources.map((one) => ({ ...one, errorCode: 0, errorMessage: null }))
+        const responses = request.resources.map((resource) => ({ ...resource, errorCode: 0, errorMessage: null }))
         return { throttleTimeMs: 0, responses }
       },
       2,

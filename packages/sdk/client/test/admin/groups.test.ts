@@ -181,7 +181,7 @@ describe('the group admin', () => {
         throttleTimeMs: 0,
         topics: [],
         errorCode: 0,
-        groups: request.groups.map((one) => answer(one.groupId)),
+        groups: request.groups.map((group) => answer(group.groupId)),
       }) as never
     cluster.script(OffsetFetchApi, answers, ALWAYS)
     const { groups } = cluster.client().admin
@@ -203,7 +203,7 @@ describe('the group admin', () => {
       { committedOffset: 5, committedLeaderEpoch: 3, errorCode: 0 },
       { committedOffset: 6, committedLeaderEpoch: MIRRORED_OFFSET_EPOCH - 1, errorCode: 0 },
       { committedOffset: -1, committedLeaderEpoch: -1, errorCode: ErrorCode.UNSTABLE_OFFSET_COMMIT },
-    ].map((one, partitionIndex) => ({ ...one, partitionIndex, metadata: '' }))
+    ].map((entry, partitionIndex) => ({ ...entry, partitionIndex, metadata: '' }))
     const groups = [{ groupId: GROUP, errorCode: 0, topics: [{ name: TOPIC, topicId: ZERO_UUID, partitions }] }]
     cluster.script(OffsetFetchApi, ({ request }) => {
       expect(request.requireStable).toBe(true)
@@ -404,7 +404,7 @@ describe('the group admin', () => {
         requested.push(request.groups.join())
         const errorCode = (at: number): number => (at < 2 ? 0 : ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)
         const groups = request.groups.map((groupId, at) => ({ ...dead, errorCode: errorCode(at), groupId }))
-        return { throttleTimeMs: 0, groups: groups.map((one) => ({ ...one, authorizedOperations: 0 })) }
+        return { throttleTimeMs: 0, groups: groups.map((group) => ({ ...group, authorizedOperations: 0 })) }
       },
       ALWAYS,
     )

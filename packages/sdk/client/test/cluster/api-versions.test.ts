@@ -6,7 +6,7 @@ import { FakeCluster } from '../fake-cluster.ts'
 async function startOldBroker(key: number, maxVersion: number): Promise<FakeCluster> {
   const cluster = await FakeCluster.with('orders')
   const all = versions(new Map()) as ApiVersionsResponse
-  const apiKeys = all.apiKeys.map((one) => (one.apiKey === key ? { ...one, maxVersion } : one))
+  const apiKeys = all.apiKeys.map((entry) => (entry.apiKey === key ? { ...entry, maxVersion } : entry))
   cluster.script(ApiVersionsApi, () => ({ ...all, apiKeys }), Infinity)
   return cluster
 }

@@ -42,7 +42,7 @@ test.each([
     await Promise.all(frames.map(async (frame) => responses.push(await decoder.decode(ASKED, frame))))
     expect(seen.turns).toBe(3)
     expect(JSON.stringify(responses)).toBe(
-      JSON.stringify(frames.map((one) => decodeResponse(MetadataApi, 12, one).value)),
+      JSON.stringify(frames.map((encoded) => decodeResponse(MetadataApi, 12, encoded).value)),
     )
     expect(decoder.decode(ASKED, frameOf(1, 1))).toHaveProperty('clusterId', 'c')
   },

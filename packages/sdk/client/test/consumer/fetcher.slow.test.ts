@@ -211,8 +211,8 @@ describe('a consumer after errors', () => {
         ...answer,
         responses: answer.responses.map((topic) => ({
           ...topic,
-          partitions: topic.partitions.map((one) =>
-            one.partitionIndex === 1 ? fetched(1, ErrorCode.OFFSET_OUT_OF_RANGE) : one,
+          partitions: topic.partitions.map((result) =>
+            result.partitionIndex === 1 ? fetched(1, ErrorCode.OFFSET_OUT_OF_RANGE) : result,
           ),
         })),
       }

@@ -42,8 +42,8 @@ function step(model: SchedulerModel, below: Below): void {
   else if (below(2) === 0) model.replace(owner, 'lost')
   // Fetch right away, so that a new cursor often has records while the old cursor's tasks still run.
   if (choice >= 95 && below(2) === 0) model.fetch()
-  for (const one of model.owners)
-    if (one.state === 'draining' && model.scheduler.isDrained(one)) model.replace(one, 'released')
+  for (const candidate of model.owners)
+    if (candidate.state === 'draining' && model.scheduler.isDrained(candidate)) model.replace(candidate, 'released')
 }
 
 /**

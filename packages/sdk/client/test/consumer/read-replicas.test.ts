@@ -17,7 +17,7 @@ async function startRacks() {
   const cluster = await FakeCluster.with('orders', 1, 2)
   const state = { isr: [LEADER, FOLLOWER], fault: null as PartitionData | 'close' | 'silence' | null, source: -1 }
   cluster.alterTopics(
-    ({ partitions }) => ({ partitions: partitions.map((one) => ({ ...one, isrNodes: state.isr })) }),
+    ({ partitions }) => ({ partitions: partitions.map((partition) => ({ ...partition, isrNodes: state.isr })) }),
     Infinity,
   )
   cluster.script(

@@ -147,7 +147,7 @@ describe.each(Object.entries(READERS))('%s', (_, read) => {
     const counts: number[] = []
     const counting = {
       decode: (bytes: Uint8Array) => value.decode(bytes),
-      encode: (one: string) => value.encode(one),
+      encode: (input: string) => value.encode(input),
       prepareDecode: (bytes: Uint8Array) => {
         counts.push(client.metrics().recordsRead)
         return value.prepareDecode(bytes)
@@ -211,7 +211,7 @@ describe.each(Object.entries(READERS))('%s', (_, read) => {
     await expect.poll(() => value.decoded.toSorted()).toEqual(['a', 'x', 'y'])
     value.missing = null
     const values = await reading
-    expect(values.filter((one) => 'abc'.includes(one ?? ''))).toEqual(['a', 'b', 'c'])
+    expect(values.filter((entry) => 'abc'.includes(entry ?? ''))).toEqual(['a', 'b', 'c'])
     expect(values).toHaveLength(5)
     expect(warnings).toEqual([
       expect.stringMatching(/^topic orders partition 0 is blocked at offset 1, because .*: fetch failed/),

@@ -40,7 +40,9 @@ class EpochLog {
   private diverging({ topics: [requested] }: FetchRequest): FetchResponse | null {
     const { topic = '', topicId = '', partitions: [first] = [] } = requested ?? {}
     if (first === undefined || first.lastFetchedEpoch < 0 || first.currentLeaderEpoch !== this.log.epoch) return null
-    const epochs = this.log.batches.map((one) => leaderEpoch(one, 0)).filter((one) => one <= first.lastFetchedEpoch)
+    const epochs = this.log.batches
+      .map((stored) => leaderEpoch(stored, 0))
+      .filter((epoch) => epoch <= first.lastFetchedEpoch)
     const divergingEpoch = { epoch: epochs.at(-1) ?? first.lastFetchedEpoch, endOffset: epochs.length }
     if (divergingEpoch.epoch === first.lastFetchedEpoch && divergingEpoch.endOffset >= first.fetchOffset) return null
     const partitions = [{ ...fetched(0, ErrorCode.NONE), divergingEpoch }]

@@ -69,11 +69,11 @@ test("a consumer's dead letter returns to its partition with its bytes, once, an
 
   const hex = (bytes: Uint8Array | null): string | null => (bytes === null ? null : Buffer.from(bytes).toString('hex'))
   const own = ['same=c328', 'same=', 'same=null']
-  const found = (await recordsOf(origin)).map((one) => [
-    one.partition,
-    hex(one.key),
-    hex(one.value),
-    one.headers.map(({ key, value }) => `${key}=${hex(value)}`),
+  const found = (await recordsOf(origin)).map((stored) => [
+    stored.partition,
+    hex(stored.key),
+    hex(stored.value),
+    stored.headers.map(({ key, value }) => `${key}=${hex(value)}`),
   ])
   expect(found).toEqual([
     [1, '', null, own],
@@ -458,7 +458,7 @@ test.for([1, 2, 3])(
       while ((await Promise.race([runs, sleep(5_000, 'stuck', { ref: false })])) === 'stuck')
         if (
           (await admin.transactions.list({ states: ['Ongoing'] })).some(
-            (one) => one.transactionalId === transactionalId,
+            (listing) => listing.transactionalId === transactionalId,
           )
         )
           await expire()
@@ -470,7 +470,7 @@ test.for([1, 2, 3])(
 
     for (const origin of origins) {
       await deadLetters.sendBack(dead, { origin })
-      const expected = written.filter((one) => one.origin === origin).map(({ value }) => value)
+      const expected = written.filter((entry) => entry.origin === origin).map(({ value }) => value)
       expect((await valuesOf(origin)).toSorted()).toEqual(expected.toSorted())
     }
     expect(await deadLetters.list(dead)).toMatchObject({ sent: total, waiting: 0 })

@@ -47,30 +47,30 @@ async function revoke(acl: Pick<NewAcl, 'resourceType' | 'resourceName'>): Promi
 }
 
 const CALLS: readonly (readonly [string, (admin: Admin, own: string) => Promise<unknown>])[] = [
-  ['--topic other --allow describe', (one) => one.describeTopic('other')],
-  ['--topic other --allow create', (one) => one.createTopic({ name: 'other' })],
-  ['--topic OWN --allow delete', (one, own) => one.deleteTopic(own)],
-  ['--topic OWN --allow delete', (one, own) => one.deleteRecords(own, 0, 1)],
-  ['--topic OWN --allow alter', (one, own) => one.createPartitions(own, 2)],
-  ['--topic OWN --allow describe-configs', (one, own) => one.topicConfigs(own)],
-  ['--topic OWN --allow alter-configs', (one, own) => one.alterTopicConfigs(own, { 'retention.ms': '1' })],
+  ['--topic other --allow describe', (api) => api.describeTopic('other')],
+  ['--topic other --allow create', (api) => api.createTopic({ name: 'other' })],
+  ['--topic OWN --allow delete', (api, own) => api.deleteTopic(own)],
+  ['--topic OWN --allow delete', (api, own) => api.deleteRecords(own, 0, 1)],
+  ['--topic OWN --allow alter', (api, own) => api.createPartitions(own, 2)],
+  ['--topic OWN --allow describe-configs', (api, own) => api.topicConfigs(own)],
+  ['--topic OWN --allow alter-configs', (api, own) => api.alterTopicConfigs(own, { 'retention.ms': '1' })],
   [
     '--topic other --allow read',
-    (one, own) => one.groups.alterOffsets(own, [{ topic: 'other', partition: 0, offset: 0 }]),
+    (api, own) => api.groups.alterOffsets(own, [{ topic: 'other', partition: 0, offset: 0 }]),
   ],
-  ['--group other --allow describe', (one) => one.groups.describe(['other'])],
-  ['--group other --allow delete', (one) => one.groups.delete('other')],
+  ['--group other --allow describe', (api) => api.groups.describe(['other'])],
+  ['--group other --allow delete', (api) => api.groups.delete('other')],
   [
     '--group other --allow read',
-    (one, topic) => one.groups.alterOffsets('other', [{ topic, partition: 0, offset: 0 }]),
+    (api, topic) => api.groups.alterOffsets('other', [{ topic, partition: 0, offset: 0 }]),
   ],
-  ['--transactional-id other --allow describe', (one) => one.transactions.describe(['other'])],
-  ['--cluster --allow describe', (one) => one.acls.list()],
-  ['--cluster --allow describe', (one) => one.quorum.describe()],
-  ['--cluster --allow describe', (one) => one.logDirs.describe()],
-  ['--cluster --allow describe-configs', (one) => one.brokerConfigs(1)],
-  ['--cluster --allow describe-configs', (one) => one.quotas.list()],
-  ['--cluster --allow alter', (one) => one.scram.set([{ user: 'x', password: 'p', mechanism: 'SCRAM-SHA-256' }])],
+  ['--transactional-id other --allow describe', (api) => api.transactions.describe(['other'])],
+  ['--cluster --allow describe', (api) => api.acls.list()],
+  ['--cluster --allow describe', (api) => api.quorum.describe()],
+  ['--cluster --allow describe', (api) => api.logDirs.describe()],
+  ['--cluster --allow describe-configs', (api) => api.brokerConfigs(1)],
+  ['--cluster --allow describe-configs', (api) => api.quotas.list()],
+  ['--cluster --allow alter', (api) => api.scram.set([{ user: 'x', password: 'p', mechanism: 'SCRAM-SHA-256' }])],
 ]
 
 test('a denied admin call prints the command for the permission that it needs', async () => {

@@ -8,7 +8,7 @@ const LONG_WAIT = { timeout: 60_000 }
 /** Collects the acknowledgements that the broker has confirmed. */
 function confirmations(): { confirmed: Acknowledgement[]; onAcknowledged: (one: Acknowledgement) => unknown } {
   const confirmed: Acknowledgement[] = []
-  return { confirmed, onAcknowledged: (one) => one.error === null && confirmed.push(one) }
+  return { confirmed, onAcknowledged: (ack) => ack.error === null && confirmed.push(ack) }
 }
 
 test.concurrent('three workers share the existing records of one partition, and each record is accepted once', async (context) => {
@@ -33,7 +33,7 @@ test.concurrent('short jobs overtake a backlog of long ones in another topic, an
   await client.producer().sendAll([...jobs(short, 500), ...jobs(long, 500)])
   const all: Acknowledgement[] = []
   const count = (name: string): number => all.filter(({ topic }) => topic === name).length
-  const queue = client.queue({ group: newName(), topics: [short, long], onAcknowledged: (one) => void all.push(one) })
+  const queue = client.queue({ group: newName(), topics: [short, long], onAcknowledged: (ack) => void all.push(ack) })
   const running = queue.run(async ({ topic }) => {
     if (topic === long && count(short) < 500) await new Promise((resolve) => setTimeout(resolve, 200))
   })
@@ -101,7 +101,7 @@ test.concurrent('a pattern matches neither the dead letter topic, whose records 
   const offsets = await client.admin.shareGroups.offsets(group)
   await Promise.all([queue.close(), running])
   expect(await failuresIn(deadLetter)).toEqual(['0: NonRetriableError 1'])
-  expect(offsets.map((one) => one.topic)).toEqual([topic])
+  expect(offsets.map((entry) => entry.topic)).toEqual([topic])
 })
 
 test.skipIf(cluster === null).each(['earliest', 'latest'] as const)(
@@ -113,7 +113,7 @@ test.skipIf(cluster === null).each(['earliest', 'latest'] as const)(
     await client.admin.createTopic({ name, partitions: 1, configs: { 'errors.deadletterqueue.group.enable': 'true' } })
     const changes = { 'share.auto.offset.reset': 'earliest', 'errors.deadletterqueue.topic.name': name }
     await client.admin.configs.alter([{ type: 'group', name: group, changes }])
-    await client.producer().sendAll([name, topic].map((one) => ({ topic: one, value: 'job' })))
+    await client.producer().sendAll([name, topic].map((target) => ({ topic: target, value: 'job' })))
     const handled: string[] = []
     const queue = client.queue({ group, topics: [new RegExp(`.*${topic}`)], from })
     const running = queue.run((record) => void handled.push(record.topic))
@@ -121,7 +121,7 @@ test.skipIf(cluster === null).each(['earliest', 'latest'] as const)(
     const offsets = await client.admin.shareGroups.offsets(group)
     await Promise.all([queue.close(), running])
     expect(handled).toEqual([topic])
-    expect(offsets.map((one) => one.topic)).toEqual([topic])
+    expect(offsets.map((entry) => entry.topic)).toEqual([topic])
   },
 )
 
@@ -136,7 +136,7 @@ test('the pattern of a group consumer does not match its dead letter topic eithe
   const { assignment } = consumer
   await Promise.all([consumer.close(), running])
   expect(await failuresIn(deadLetter)).toEqual(['0: NonRetriableError 1'])
-  expect(assignment.map((one) => one.topic)).toEqual([topic])
+  expect(assignment.map((owned) => owned.topic)).toEqual([topic])
 })
 
 test('a record that takes down its workers becomes a dead letter at its last delivery', async () => {

@@ -17,7 +17,7 @@ type Options = Partial<QueueOptions<Uint8Array, string>>
 
 function start(model: ShareModel, run: QueueRunOptions, handler: RecordHandler<Uint8Array, string>, more?: Options) {
   const acknowledgements: Acknowledgement[] = []
-  const onAcknowledged = (one: Acknowledgement): void => void acknowledgements.push(one)
+  const onAcknowledged = (ack: Acknowledgement): void => void acknowledgements.push(ack)
   const client = model.client()
   const queue = client.queue({ group: 'workers', topics: [TOPIC], value: text, onAcknowledged, ...more })
   const running = queue.run(run, handler)
@@ -391,7 +391,13 @@ test.each(['queue', 'client'] as const)('%s.close waits for a handler as long as
 test.each([{}, { deadLetter: TOPIC }])('a job is given up whatever its handler throws (%j)', async (options) => {
   const bare: unknown = Object.create(null)
   const fields = [{ message: null }, { message: bare }, { name: Symbol('name') }, { stack: 7 }]
-  const thrown = [null, undefined, bare, Symbol('error'), ...fields.map((one) => Object.assign(new Error('no'), one))]
+  const thrown = [
+    null,
+    undefined,
+    bare,
+    Symbol('error'),
+    ...fields.map((extra) => Object.assign(new Error('no'), extra)),
+  ]
   const model = new ShareModel()
   model.append(numbered(thrown.length))
   const { told } = start(model, { retry: { attempts: 1 }, ...options }, ({ offset }) => Promise.reject(thrown[offset]))

@@ -53,7 +53,7 @@ class Program {
     const { time } = model
     const client = model.client()
     const concurrency = time.pick([1, 3, 10])
-    const onAcknowledged = (one: Acknowledgement): void => this.acknowledged(one)
+    const onAcknowledged = (ack: Acknowledgement): void => this.acknowledged(ack)
     const queue = client.queue({ group: 'workers', topics: [TOPIC], value: text, onAcknowledged })
     const retry = { attempts: time.pick([1, 3, 8]), delayMs: time.pick([0, 100]), maxDelayMs: 2_000 }
     let running = 0
@@ -81,11 +81,11 @@ class Program {
     logs[partition]?.elect(time.pick(time.view.brokers))
   }
 
-  private acknowledged(one: Acknowledgement): void {
-    const slot = this.slotOf(one)
-    if (one.error !== null || one.type === 'release') return
-    if (this.confirmed.has(slot) || slot.state !== `${one.type}ed`) this.problems.push(`a false ${one.type}`)
-    this.confirmed.set(slot, one.type)
+  private acknowledged(ack: Acknowledgement): void {
+    const slot = this.slotOf(ack)
+    if (ack.error !== null || ack.type === 'release') return
+    if (this.confirmed.has(slot) || slot.state !== `${ack.type}ed`) this.problems.push(`a false ${ack.type}`)
+    this.confirmed.set(slot, ack.type)
   }
 
   private slotOf({ partition, offset }: { readonly partition: number; readonly offset: number }): Slot {

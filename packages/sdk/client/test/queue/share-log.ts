@@ -84,7 +84,7 @@ export class ShareLog {
       const state = FINAL_STATES[type]
       if (type === RENEW) slot.untilMs = nowMs + this.options.lockMs
       else if (state) slot.state = state
-      else this.release((one) => one === slot)
+      else this.release((other) => other === slot)
     }
     return ErrorCode.NONE
   }

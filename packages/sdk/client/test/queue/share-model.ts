@@ -105,7 +105,7 @@ export class ShareModel {
   }
 
   count(api: string): number {
-    return this.requests.filter((one) => one.api === api).length
+    return this.requests.filter((entry) => entry.api === api).length
   }
 
   sleep(ms: number): Promise<void> {
@@ -189,21 +189,21 @@ export class ShareModel {
   private inSession(link: Link, request: SessionRequest, respond: Respond): void {
     const { shareSessionEpoch: epoch, topics, isRenewAck, maxRecords = 0, maxWaitMs = 0 } = request
     const named = topics.flatMap(({ partitions }) => partitions)
-    const types = named.flatMap((one) => one.acknowledgementBatches.flatMap((range) => range.acknowledgeTypes))
+    const types = named.flatMap((entry) => entry.acknowledgementBatches.flatMap((range) => range.acknowledgeTypes))
     const errorCode = this.errors.get(maxRecords > 0 ? 'ShareFetch' : 'ShareAcknowledge') ?? 0
     const top = { ...FINE, errorCode, acquisitionLockTimeoutMs: this.options.lockMs, nodeEndpoints: [] }
     if (link.isBusy || (epoch !== -1 && epoch !== link.epoch++)) throw new Error(`a wrong session epoch ${epoch}`)
     if (epoch === 0 && (types.length > 0 || maxRecords === 0)) throw new Error('an acknowledgement without a session')
     if (types.includes(4) !== isRenewAck || (isRenewAck && maxRecords > 0)) throw new Error('a wrong renewal')
     if (errorCode !== 0) return respond({ ...top, responses: [] })
-    const results = new Map(named.map((one) => [one.partitionIndex, this.acknowledge(link, one)]))
+    const results = new Map(named.map((entry) => [entry.partitionIndex, this.acknowledge(link, entry)]))
     if (maxRecords > 0) for (const partition of results.keys()) link.partitions.add(partition)
     for (const { partitions } of request.forgottenTopicsData ?? [])
       for (const at of partitions) link.partitions.delete(at)
     const dueMs = this.time.nowMs + maxWaitMs
     const attempt = (): void => {
       const partitions = this.acquire(link, results, maxRecords)
-      const hasNews = partitions.some((one) => one.errorCode !== 0 || one.acquiredRecords.length > 0)
+      const hasNews = partitions.some((entry) => entry.errorCode !== 0 || entry.acquiredRecords.length > 0)
       link.isBusy = !hasNews && this.time.nowMs < dueMs
       link.waiting = link.isBusy ? attempt : null
       if (!link.isBusy) respond({ ...top, responses: [{ topicId: TOPIC_ID, partitions }] })
@@ -268,9 +268,9 @@ export class ShareModel {
   private versionsOf(broker: number): object {
     const all = versions(new Map()) as { apiKeys: { apiKey: number; maxVersion: number }[] }
     const max = this.maxVersions.get(broker) ?? Number.POSITIVE_INFINITY
-    const apiKeys = all.apiKeys.flatMap((one) => {
-      if (!SHARE_APIS.has(one.apiKey)) return [one]
-      return max === 0 ? [] : [{ ...one, maxVersion: Math.min(one.maxVersion, max) }]
+    const apiKeys = all.apiKeys.flatMap((entry) => {
+      if (!SHARE_APIS.has(entry.apiKey)) return [entry]
+      return max === 0 ? [] : [{ ...entry, maxVersion: Math.min(entry.maxVersion, max) }]
     })
     return { ...all, apiKeys }
   }

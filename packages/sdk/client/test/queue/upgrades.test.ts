@@ -14,7 +14,8 @@ function start(model: ShareModel, options: QueueRunOptions, handler: RecordHandl
 
 const states = (model: ShareModel): string[] => model.slots.map(({ state }) => state)
 const warned = (model: ShareModel): string[] => model.warnings.map(({ code }) => code)
-const isOver = (model: ShareModel): boolean => states(model).every((one) => one !== 'available' && one !== 'acquired')
+const isOver = (model: ShareModel): boolean =>
+  states(model).every((state) => state !== 'available' && state !== 'acquired')
 const fail = (): Promise<never> => Promise.reject(new Error('no mail server'))
 
 test.each([

@@ -123,7 +123,7 @@ describe('IAM authentication', () => {
         retriable: true,
         message: 'could not get a token from AWS: busy',
       })
-      for (const one of [await message(), await message()]) expect(one).toContain(`auth=Bearer ${source}`)
+      for (const sent of [await message(), await message()]) expect(sent).toContain(`auth=Bearer ${source}`)
       expect(calls.slice(1)).toEqual([{ region: 'eu-west-1', ...expected }])
       // The cached token must expire soon, so that a rejected token is replaced before the client stops reconnecting.
       const clock = vi.spyOn(PROCESS, 'wallMs').mockReturnValue(Date.now() + 3_000)

@@ -58,7 +58,10 @@ export async function alterConfigs(
     const isValid = resource.configEntries.every(({ name, value }) => isString(name) && isString(value))
     ensure(isValid, `Invalid resource config value: ${JSON.stringify(resource)}`)
   }
-  const replacements = resources.map((one) => ({ ...toNativeResource(one), configs: toSettings(one.configEntries) }))
+  const replacements = resources.map((entry) => ({
+    ...toNativeResource(entry),
+    configs: toSettings(entry.configEntries),
+  }))
   await checkBrokersExist(admin, replacements)
   await admin.configs.replace(replacements, { validateOnly: Boolean(validateOnly) })
   return { resources: resources.map(toResult) }

@@ -61,10 +61,10 @@ export function parseTopics({
   if (!topic && !topics) refuse('Missing required argument "topics"')
   const all: unknown = topics ?? [topic]
   if (!Array.isArray(all)) refuse('Argument "topics" must be an array')
-  return all.map((one: unknown) =>
-    typeof one === 'string' || one instanceof RegExp
-      ? one
-      : refuse(`Invalid topic ${String(one)} (${typeof one}), the topic name has to be a String or a RegExp`),
+  return all.map((entry: unknown) =>
+    typeof entry === 'string' || entry instanceof RegExp
+      ? entry
+      : refuse(`Invalid topic ${String(entry)} (${typeof entry}), the topic name has to be a String or a RegExp`),
   )
 }
 

@@ -60,7 +60,7 @@ export class Commits {
   uncommitted(newer: readonly NewOffset[]): Offsets {
     const { session, groupId, consumer } = this.deps
     const isCurrent = ({ topic, partition }: NewOffset): boolean =>
-      !newer.some((one) => one.topic === topic && one.partition === partition)
+      !newer.some((other) => other.topic === topic && other.partition === partition)
     const positions = [...consumer.uncommitted.filter(isCurrent), ...newer]
     const offsets = positions.filter((offset) => !session.transactionOffsets.has(groupId, offset))
     return { topics: toTopicOffsets(offsets) }
@@ -107,7 +107,9 @@ export class Commits {
 
   /** Commits offsets that the application supplies, even for partitions that are not assigned. */
   async commit({ topics }: Offsets): Promise<void> {
-    const offsets = topics.flatMap(({ topic, partitions }) => partitions.map((one) => parseCommit({ ...one, topic })))
+    const offsets = topics.flatMap(({ topic, partitions }) =>
+      partitions.map((entry) => parseCommit({ ...entry, topic })),
+    )
     for (const offset of offsets) this.inFlight.delete(partitionKey(offset))
     await this.send(offsets, topics, { force: true })
   }

@@ -71,7 +71,9 @@ async function expandPatterns(cluster: Cluster, wanted: readonly (string | RegEx
     .map(({ topic }) => topic)
     .filter((name) => !isDeliveryTopic(name))
   // Use `search`, because `test` depends on the `lastIndex` of a global regular expression.
-  return wanted.flatMap((one) => (typeof one === 'string' ? one : names.filter((name) => name.search(one) >= 0)))
+  return wanted.flatMap((entry) =>
+    typeof entry === 'string' ? entry : names.filter((name) => name.search(entry) >= 0),
+  )
 }
 
 function toOffsets(list: readonly TopicPartitionOffsetAndMetadata[]): Offsets {

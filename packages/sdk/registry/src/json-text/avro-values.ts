@@ -16,7 +16,7 @@ export function avroValue(type: Type, json: unknown): unknown {
   if (typeName === 'array') {
     if (!Array.isArray(json)) throw mismatch(describeType(type), json)
     const { itemsType } = type as Types.ArrayType
-    return json.map((one, at) => valueAt(itemsType, one, at))
+    return json.map((item, at) => valueAt(itemsType, item, at))
   }
   if (typeName === 'map') {
     if (!hasFields(json)) throw mismatch(describeType(type), json)
@@ -72,7 +72,8 @@ function unionValue(union: Types.UnwrappedUnionType, json: unknown): unknown {
   const shown = isWrapped && named !== undefined ? branchValue(named, Object.values(json as object)[0]) : null
   if (shown !== null) return wrapBranch(union, shown.branch, shown.value)
   const fitting = possible.flatMap((branch) => branchValue(branch, json) ?? [])
-  const same = isWrapped || fitting.length < 2 ? [] : fitting.filter((one) => isShownAs(one.branch, one.value, json))
+  const same =
+    isWrapped || fitting.length < 2 ? [] : fitting.filter((match) => isShownAs(match.branch, match.value, json))
   const found = same.length > 0 ? same : fitting
   const [first] = found
   if (first === undefined) {

@@ -68,7 +68,9 @@ function wholeMessage(type: Type, plain: Mapping): Mapping {
           message[field.name] = { nullValue: 0 }
       }
       for (const { name, fieldsArray } of type.oneofsArray) {
-        const given = fieldsArray.filter((field) => Object.hasOwn(message, field.name)).map((one) => fieldNames(one)[0])
+        const given = fieldsArray
+          .filter((field) => Object.hasOwn(message, field.name))
+          .map((member) => fieldNames(member)[0])
         if (given.length > 1)
           throw new SchemaMismatch(`has ${given.join(' and ')}, but the oneof ${name} holds only one`)
       }
@@ -126,7 +128,7 @@ function duration(plain: Mapping): Mapping {
  * unknown or undecodable message stays as `type_url` and the raw `value`.
  */
 function any(type: Type, plain: Mapping, mappings: MessageMappings): Mapping {
-  const known = new Map(listMessages(type.root).map((one) => [one.fullName.slice(1), one]))
+  const known = new Map(listMessages(type.root).map((candidate) => [candidate.fullName.slice(1), candidate]))
   const typeAt = (url: string): Type | undefined => known.get(url.slice(url.lastIndexOf('/') + 1))
   const isWellKnown = ({ fullName }: Type): boolean => fullName.startsWith('.google.protobuf.')
   return {

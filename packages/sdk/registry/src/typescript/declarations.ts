@@ -136,7 +136,7 @@ const TAKEN = new Set(
 
 /** Gives each type its shortest unique name, trying `Order`, then `ShopOrder`, then `OrdersValueShopOrder`. */
 function assignNames(known: readonly Known[]): ReadonlyMap<string, string> {
-  const types = new Map(known.toReversed().map((one) => [one.identity, one]))
+  const types = new Map(known.toReversed().map((type) => [type.identity, type]))
   const longest = Math.max(0, ...known.map(({ words }) => words.length)) + 1
   const names = new Map<string, string>()
   const used = new Set(TAKEN)
@@ -151,12 +151,12 @@ function assignNames(known: readonly Known[]): ReadonlyMap<string, string> {
     for (const { name } of wanted) used.add(name)
     open = open.filter(({ identity }) => !names.has(identity))
   }
-  for (const one of open) {
-    const name = pascalCase([one.subject, ...one.words])
+  for (const type of open) {
+    const name = pascalCase([type.subject, ...type.words])
     let number = 2
     while (used.has(`${name}${number}`)) number++
     used.add(`${name}${number}`)
-    names.set(one.identity, `${name}${number}`)
+    names.set(type.identity, `${name}${number}`)
   }
   return names
 }

@@ -74,9 +74,9 @@ class JsonDescriber {
     const schema = part as Part
     const all = [this.ownType(schema, document)]
     if (typeof schema['$ref'] === 'string') all.push(this.resolveRef(schema['$ref'], document))
-    for (const one of toArray(schema['allOf'])) all.push(this.typeOf(one, document))
+    for (const member of toArray(schema['allOf'])) all.push(this.typeOf(member, document))
     for (const choice of [schema['anyOf'], schema['oneOf']])
-      if (Array.isArray(choice)) all.push(unionType(choice.map((one) => this.typeOf(one, document))))
+      if (Array.isArray(choice)) all.push(unionType(choice.map((member) => this.typeOf(member, document))))
     return intersection(all)
   }
 
@@ -126,7 +126,7 @@ class JsonDescriber {
     if (!/^(?:\/|$)/.test(pointer)) return 'unknown'
     const { $id } = Object(document.root) as { readonly $id?: unknown }
     if (name === '' || name === $id) return this.declare(document, pointer)
-    const target = document.schema.references.find((one) => one.name === name)
+    const target = document.schema.references.find((reference) => reference.name === name)
     if (target === undefined) return 'unknown'
     return this.declare({ path: name, root: parseJson(target.schema), schema: target.schema }, pointer)
   }

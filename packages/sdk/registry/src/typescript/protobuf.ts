@@ -40,7 +40,7 @@ export async function describeProtobuf(schema: Schema): Promise<Description> {
   const used = [...declarations].flatMap(([key, { text }]) =>
     references.filter(({ message, type }) => message.fullName !== key && text.includes(type)),
   )
-  const outer = references.filter((one) => !used.includes(one))
+  const outer = references.filter((candidate) => !used.includes(candidate))
   return {
     type: unionType((outer.length === 0 ? references.slice(0, 1) : outer).map(({ type }) => type)),
     declarations,

@@ -59,7 +59,8 @@ class DefaultWriter {
     if (++this.steps > MAX_STEPS) return null
     if (type.type === 'float') return encodeFloat(json, this.floatsAs)
     if (type.type === 'union') return this.branch(type.branches, json)
-    if (type.type === 'array') return Array.isArray(json) ? block(json.map((one) => this.bytes(type.items, one))) : null
+    if (type.type === 'array')
+      return Array.isArray(json) ? block(json.map((item) => this.bytes(type.items, item))) : null
     if (type.type !== 'map' && !('fields' in type)) return simple(type, json)
     if (!isObject(json)) return null
     if (type.type === 'map')

@@ -198,7 +198,7 @@ function toText(value: unknown): string | null {
 }
 
 function texts(value: unknown, at: string): readonly string[] {
-  if (Array.isArray(value) && value.every((one) => typeof one === 'string')) return value
+  if (Array.isArray(value) && value.every((item) => typeof item === 'string')) return value
   throw new InvalidSchema(`${at} must be a list of strings`)
 }
 

@@ -211,14 +211,14 @@ function toService({ name, options, method }: IServiceDescriptorProto): Service 
     name: name ?? '',
     comment: '',
     options: toOptions(options),
-    methods: (method ?? []).map((one) => ({
-      name: one.name ?? '',
+    methods: (method ?? []).map((rpc) => ({
+      name: rpc.name ?? '',
       comment: '',
-      options: toOptions(one.options),
-      input: one.inputType ?? '',
-      output: one.outputType ?? '',
-      isInputStream: one.clientStreaming === true,
-      isOutputStream: one.serverStreaming === true,
+      options: toOptions(rpc.options),
+      input: rpc.inputType ?? '',
+      output: rpc.outputType ?? '',
+      isInputStream: rpc.clientStreaming === true,
+      isOutputStream: rpc.serverStreaming === true,
     })),
   }
 }
@@ -233,7 +233,7 @@ function toOptions(options: object | undefined | null, around = '', areNames = f
     const name = `${around}${snakeCase(key)}`
     const isName = areNames || WITH_NAMES.has(key)
     // A repeated option is written once for each value.
-    if (Array.isArray(value)) return value.map((one) => ({ name, value: toOptionValue(one, isName) }))
+    if (Array.isArray(value)) return value.map((item) => ({ name, value: toOptionValue(item, isName) }))
     if (typeof value === 'object' && value !== null) return toOptions(value, `${name}.`, isName)
     return [{ name, value: toOptionValue(value, isName) }]
   })

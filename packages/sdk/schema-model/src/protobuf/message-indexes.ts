@@ -31,16 +31,16 @@ function locateMessage(message: Message, position: Pick<MessagePosition, 'index'
   const groups = groupMessages(message)
   const hidden = groups.length + allFields(message).filter(({ type }) => mapTypes(type) !== null).length
   const declared = filterMessages(message.types)
-  const noted = declared.map((one, at) => notedIndex(one) ?? groups.length + at)
+  const noted = declared.map((child, at) => notedIndex(child) ?? groups.length + at)
   // Indexes can collide if a user has added a message to a text with index notes. The notes are then ignored.
   const indexes = new Set(noted).size === noted.length ? noted : declared.map((_, at) => groups.length + at)
   const taken = new Set(indexes)
   const free = Array.from({ length: groups.length + declared.length }, (_, at) => at).filter((at) => !taken.has(at))
   const nested = [
-    ...groups.map((one, at) =>
-      locateMessage(one, { index: free[at] ?? at, least: 0, most: hidden + declared.length - 1 }),
+    ...groups.map((group, at) =>
+      locateMessage(group, { index: free[at] ?? at, least: 0, most: hidden + declared.length - 1 }),
     ),
-    ...declared.map((one, at) => locateMessage(one, { index: indexes[at] ?? at, least: at, most: at + hidden })),
+    ...declared.map((child, at) => locateMessage(child, { index: indexes[at] ?? at, least: at, most: at + hidden })),
   ]
   return { name: message.name, ...position, nested }
 }

@@ -37,7 +37,7 @@ export class ProtoSchema {
   constructor(file: ProtoFile, imported: readonly ProtoFile[]) {
     this.file = file
     // The types of the file itself are declared last, because they take precedence over others with the same name.
-    for (const one of imported) this.addFile(one, true)
+    for (const dependency of imported) this.addFile(dependency, true)
     this.addFile(file, false)
   }
 

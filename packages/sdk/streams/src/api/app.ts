@@ -85,7 +85,7 @@ export class App {
     checkOptions('app.stream', STREAM, options)
     const { key, value } = resolveFormats(options)
     const at = (options.at ?? 'timestamp') as TimestampExtractor
-    const inputs = [topic].flat().map((one) => this.source(one, 'stream', { key, value, at }))
+    const inputs = [topic].flat().map((name) => this.source(name, 'stream', { key, value, at }))
     const [first] = inputs
     const [keyTopic] = [topic].flat()
     const input =

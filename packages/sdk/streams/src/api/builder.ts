@@ -120,7 +120,7 @@ export class Builder {
    * but rows from an internal topic wait for a commit, and rows from an asynchronous step wait for their calls.
    */
   comesLater({ node: name }: Input): boolean {
-    const node = this.nodes.find((one) => one.name === name)
+    const node = this.nodes.find((candidate) => candidate.name === name)
     if (node === undefined) return false
     if (node.kind === 'source') return node.role === 'repartition'
     return (node.kind === 'step' && ASYNCHRONOUS.has(node.type)) || node.inputs.some((input) => this.comesLater(input))

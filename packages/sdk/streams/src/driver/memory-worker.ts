@@ -47,7 +47,10 @@ export class MemoryWorker {
     this.options = options
     this.now = now
     this.globals = this.start(topology.globals, 0)
-    this.tasks = [this.globals, ...topology.parts.flatMap((one) => range(partitions).map((at) => this.start(one, at)))]
+    this.tasks = [
+      this.globals,
+      ...topology.parts.flatMap((part) => range(partitions).map((at) => this.start(part, at))),
+    ]
     this.begin()
   }
 
@@ -146,8 +149,10 @@ export class MemoryWorker {
     if (log === undefined) throw new RangeError(`topic ${record.topic} has no partition ${partition}`)
     const written = { ...record, partition, offset: log.length }
     log.push(written)
-    const hasPartition = (one: RunningTask): boolean => one.partition === partition || one === this.globals
-    const task = this.tasks.findLast((one) => hasPartition(one) && readsTopic(one.subTopology, record.topic))
+    const hasPartition = (running: RunningTask): boolean => running.partition === partition || running === this.globals
+    const task = this.tasks.findLast(
+      (running) => hasPartition(running) && readsTopic(running.subTopology, record.topic),
+    )
     if (task !== undefined) this.queue.push({ task, record: written })
   }
 

@@ -103,7 +103,7 @@ type StepIn = readonly [Lineage, NodeDescription]
  * reads, so each input must keep at least one of its topics.
  */
 function otherInput([old, before]: StepIn, [next, after]: StepIn): string | null {
-  const shares = (a: readonly string[] = [], b: readonly string[] = []): boolean => a.some((one) => b.includes(one))
+  const shares = (a: readonly string[] = [], b: readonly string[] = []): boolean => a.some((topic) => b.includes(topic))
   const sides = next.sourceTopics(after)
   for (const [at, topics] of old.sourceTopics(before).entries())
     if (!shares(topics, sides[at])) return `it read ${formatList(topics)} and reads ${formatList(sides[at] ?? [])} now`

@@ -170,9 +170,9 @@ function namesFrom(
     const own = subTopologyName(subTopology)
     const same = before.filter(({ name, topics: earlier }) => {
       const isFree = !taken.has(name) && (name === own || !reserved.has(name))
-      return isFree && earlier.some((one) => topics.has(one))
+      return isFree && earlier.some((topic) => topics.has(topic))
     })
-    const name = same.some((one) => one.name === own) ? own : (same[0]?.name ?? own)
+    const name = same.some((match) => match.name === own) ? own : (same[0]?.name ?? own)
     taken.add(name)
     return name
   })

@@ -49,7 +49,7 @@ export function findIncompatibilities(
       return [{ step: name, why, fix: `Give ${name} a name that the application has never used.` }]
     }
     const earlier = old.steps.get(name)
-    if (earlier === undefined || lost.some((one) => one.step === name)) return []
+    if (earlier === undefined || lost.some((loss) => loss.step === name)) return []
     const way = old.derivation(earlier)
     const topics = way.filter(({ stores }) => stores.length > 0).flatMap((table) => old.sourceTopics(table).flat())
     if (shapeOf(way) === shapeOf(next.derivation(step)) || !isAdopting(topics)) return []
@@ -99,6 +99,6 @@ export function abandonedTopics(before: Description, after: Description): string
  */
 export function incompatibleError(what: string, refusals: readonly Incompatibility[], fix = ''): MillraceError {
   return new MillraceError('CONFIG_INVALID', [`${what}:`, ...refusals.map(({ why }) => why)].join('\n'), {
-    fix: [...new Set([fix, ...refusals.map((one) => one.fix)])].join(' ').trim(),
+    fix: [...new Set([fix, ...refusals.map((refusal) => refusal.fix)])].join(' ').trim(),
   })
 }

@@ -97,7 +97,7 @@ export function metricsAsText({ application, tasks, standbys }: StreamsMetrics):
     ofTasks(name, help, (task) => [[{}, value(task)]])
   const perInput = (name: string, help: string, value: (input: InputMetrics) => number | null): void =>
     ofTasks(name, help, ({ inputs }) =>
-      inputs.map((one) => [{ topic: one.topic, partition: one.partition }, value(one)]),
+      inputs.map((input) => [{ topic: input.topic, partition: input.partition }, value(input)]),
     )
   add('tasks', 'Tasks assigned to this worker.', [[{}, tasks.length]])
   perTask('task_running', 'Whether the task is running.', ({ state }) => (state === 'running' ? 1 : 0))

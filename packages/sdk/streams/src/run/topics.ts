@@ -35,7 +35,7 @@ export async function findTopics(
     throwUnless(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, error)
     return error instanceof BatchError ? error.outcomes : []
   })
-  return outcomes.filter((one) => !(one instanceof Error)) as TopicMetadata[]
+  return outcomes.filter((outcome) => !(outcome instanceof Error)) as TopicMetadata[]
 }
 
 /** Creates topics, tolerating another worker that creates them at the same time. */
@@ -45,8 +45,9 @@ export async function createTopics({ admin }: Client, topics: readonly NewTopic[
 }
 
 function throwUnless(code: ErrorCode, error: unknown): void {
-  const errors = error instanceof BatchError ? error.outcomes.filter((one) => one instanceof Error) : [error as Error]
-  const failure = errors.find((one) => !(one instanceof KafkaError && one.code === code))
+  const errors =
+    error instanceof BatchError ? error.outcomes.filter((outcome) => outcome instanceof Error) : [error as Error]
+  const failure = errors.find((candidate) => !(candidate instanceof KafkaError && candidate.code === code))
   if (failure !== undefined) throw failure
 }
 
@@ -81,7 +82,7 @@ export async function prepareTopics(
   const others = [...outputs, ...(hasState ? [processedTopic(topology.name)] : [])].map(({ name }) => name)
   const { existing, counts } = await checkTopics(client, topology, others)
   const missing = [...internalTopics(topology, counts), ...outputs].filter(
-    ({ name }, at, all) => !existing.has(name) && all.findIndex((one) => one.name === name) === at,
+    ({ name }, at, all) => !existing.has(name) && all.findIndex((other) => other.name === name) === at,
   )
   if (stored !== undefined) await checkNotDeleted(client, stored, missing)
   await createTopics(client, missing)
@@ -124,7 +125,7 @@ export async function completeConfigs({ admin }: Client, topology: Topology, log
     })
   for (const [at, { name, config }] of topics.entries()) {
     const inherited = new Map(
-      (present[at] ?? []).filter(({ source }) => source !== 'topic').map((one) => [one.name, one.value]),
+      (present[at] ?? []).filter(({ source }) => source !== 'topic').map((entry) => [entry.name, entry.value]),
     )
     const changes = Object.entries(config).filter(([key, value]) => (inherited.get(key) ?? value) !== value)
     if (changes.length === 0) continue
@@ -185,13 +186,13 @@ function partitionCounts(topology: Topology, existing: PartitionCounts): Map<str
     const known = counts.get(topic)
     if (known !== undefined) return known
     const joined = groups.find((group) => group.includes(topic)) ?? [topic]
-    const open = joined.filter((one) => !counts.has(one))
-    const fixed = Math.max(0, ...joined.map((one) => counts.get(one) ?? 0))
+    const open = joined.filter((member) => !counts.has(member))
+    const fixed = Math.max(0, ...joined.map((member) => counts.get(member) ?? 0))
     // Sub-topologies can write to each other in a cycle, so topics whose count is being computed count as 0.
-    for (const one of open) counts.set(one, 0)
-    const read = open.flatMap((one) => writersOf(topology, one)).flatMap(({ sources }) => sources)
+    for (const member of open) counts.set(member, 0)
+    const read = open.flatMap((member) => writersOf(topology, member)).flatMap(({ sources }) => sources)
     const count = fixed > 0 ? fixed : Math.max(1, ...read.map((source) => decide(source.topic)))
-    for (const one of open) counts.set(one, count)
+    for (const member of open) counts.set(member, count)
     return count
   }
   for (const { sources } of topology.parts) for (const source of sources) decide(source.topic)

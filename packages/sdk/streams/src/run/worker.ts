@@ -324,7 +324,7 @@ export class Worker implements AsyncDisposable {
   }
 
   private findSubTopology(work: string): SubTopology {
-    const subTopology = this.deps.topology.parts.find((one) => subTopologyName(one) === work)
+    const subTopology = this.deps.topology.parts.find((candidate) => subTopologyName(candidate) === work)
     if (subTopology === undefined) throw new Error(`the topology has no part ${work}`)
     return subTopology
   }

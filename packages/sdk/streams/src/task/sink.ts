@@ -110,7 +110,7 @@ function prepare({ topic, role, key, value }: SinkNode, row: Row): Promise<unkno
     row.key === null ? undefined : key.prepareEncode?.(row.key, { topic, part: 'key' }),
     row.value === null ? undefined : value.prepareEncode?.(row.value, { topic, part: 'value' }),
     old === null ? undefined : value.prepareEncode?.(old, { topic, part: 'value' }),
-  ].filter((one) => one !== undefined)
+  ].filter((promise) => promise !== undefined)
   return missing.length === 0 ? undefined : Promise.all(missing)
 }
 

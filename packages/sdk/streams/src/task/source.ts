@@ -227,7 +227,7 @@ export function prepareRecord({ role, key, value }: SourceNode, record: Consumed
     record.key === null ? undefined : key.prepareDecode?.(record.key, { topic, part: 'key', headers }),
     record.value === null ? undefined : value.prepareDecode?.(record.value, { topic, part: 'value', headers }),
     old === null ? undefined : value.prepareDecode?.(old, { topic, part: 'value' }),
-  ].filter((one) => one !== undefined)
+  ].filter((promise) => promise !== undefined)
   return missing.length === 0 ? undefined : Promise.all(missing)
 }
 

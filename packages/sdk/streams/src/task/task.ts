@@ -105,7 +105,7 @@ export class Task {
     this.watermarks = stepWatermarks(this.sources, options)
     const receivers = this.operators(options)
     this.forwarders = new Map(
-      this.sources.map((one) => [one, forwarder(subTopology, { node: one.node.name }, receivers)]),
+      this.sources.map((source) => [source, forwarder(subTopology, { node: source.node.name }, receivers)]),
     )
   }
 

@@ -28,7 +28,7 @@ const pair = (left: unknown, right: unknown): string => JSON.stringify([left, ri
 function validPairs({ left, right }: Sides, ttl = Infinity): string[] {
   const versions = right.toSorted((a, b) => a.timestamp - b.timestamp)
   return left.map(({ key, value, timestamp }) => {
-    const found = versions.findLast((one) => one.key === key && one.timestamp <= timestamp)
+    const found = versions.findLast((version) => version.key === key && version.timestamp <= timestamp)
     return pair(value, found !== undefined && timestamp <= found.timestamp + ttl ? found.value : null)
   })
 }
@@ -83,7 +83,7 @@ const PROGRAMS = {
           .map((id, { timestamp }) => ({ id, timestamp }))
           .join('joined', table(read('right')), { kind: 'left' }, (left, right) => ({ ...left, right }))
           .changes()
-          .flatMap((one, { timestamp }) => (one?.timestamp === timestamp ? [pair(one.id, one.right)] : [])),
+          .flatMap((joined, { timestamp }) => (joined?.timestamp === timestamp ? [pair(joined.id, joined.right)] : [])),
       expected: (sides) => validPairs(sides, ttl),
     }
   },
@@ -94,7 +94,10 @@ const PROGRAMS = {
   }),
   'asOf after a window': (random) => {
     const sizeMs = random.pick([1, 10, 60]) * MINUTE
-    const atWindowEnd = (one: Arrival): Arrival => ({ ...one, timestamp: one.at - (one.at % sizeMs) + sizeMs - 1 })
+    const atWindowEnd = (arrival: Arrival): Arrival => ({
+      ...arrival,
+      timestamp: arrival.at - (arrival.at % sizeMs) + sizeMs - 1,
+    })
     return {
       build: (read) =>
         read('left')
@@ -145,9 +148,12 @@ const PROGRAMS = {
         }),
       expected: ({ left, right }) => {
         const firsts: Arrival[] = []
-        for (const one of [...left, ...right].sort((a, b) => a.at - b.at))
-          if (!firsts.some(({ key, at }) => key === one.key && one.at <= at + ttl)) firsts.push(one)
-        return validPairs({ left: firsts.map((one) => ({ ...one, timestamp: one.at + waitMs })), right: firsts }, ttl)
+        for (const arrival of [...left, ...right].sort((a, b) => a.at - b.at))
+          if (!firsts.some(({ key, at }) => key === arrival.key && arrival.at <= at + ttl)) firsts.push(arrival)
+        return validPairs(
+          { left: firsts.map((arrival) => ({ ...arrival, timestamp: arrival.at + waitMs })), right: firsts },
+          ttl,
+        )
       },
     }
   },

@@ -81,9 +81,9 @@ export function timeCase(seed: number): Case {
   }
   // Give the producer of each topic its own clock skew.
   const skews = new Map(['s0', 's1', 'versions'].map((topic) => [topic, random.pick([0, MINUTE, 20 * HOUR])]))
-  const arrivals = arrivalsOf(random, lateMs).map((one) => ({
-    ...one,
-    recordTimestamp: one.at + (skews.get(one.topic) ?? 0),
+  const arrivals = arrivalsOf(random, lateMs).map((arrival) => ({
+    ...arrival,
+    recordTimestamp: arrival.at + (skews.get(arrival.topic) ?? 0),
   }))
   const times = Array.from({ length: random.int(0, 3) }, () => random.pick(arrivals).at + random.int(1, MINUTE))
   return {
@@ -197,8 +197,8 @@ function disturbancesOf(random: Random, end: number): Disturbance[] {
 const RUNS = ['once', 'live', 'disturbed'] as const
 
 /** Runs a case in all three ways, and returns the problems found. */
-export async function faultsOf(one: Case, seed: number): Promise<string[]> {
-  const { program, failures, arrivals, disturbances, deployments = [], backlogMs = 1 } = one
+export async function faultsOf(testCase: Case, seed: number): Promise<string[]> {
+  const { program, failures, arrivals, disturbances, deployments = [], backlogMs = 1 } = testCase
   const expected = rowsAsText(program.model(arrivals), program.kind)
   const end = arrivals.at(-1)?.at ?? START
   const faults: string[] = []
@@ -266,16 +266,16 @@ export function differences(expected: readonly string[], found: readonly string[
 /** Returns `list` minus `others`, counting duplicates. */
 export function without(list: readonly string[], others: readonly string[]): string[] {
   const left = [...others]
-  return list.filter((one) => {
-    const at = left.indexOf(one)
+  return list.filter((item) => {
+    const at = left.indexOf(item)
     if (at >= 0) left.splice(at, 1)
     return at < 0
   })
 }
 
 /** Shrinks a failing case by removing disturbances and records for as long as it still fails. */
-export async function shrunk(one: Case, seed: number): Promise<Case> {
-  let best = one
+export async function shrunk(testCase: Case, seed: number): Promise<Case> {
+  let best = testCase
   for (const part of ['disturbances', 'arrivals'] as const)
     for (let size = Math.ceil(best[part].length / 2); size >= 1; size = size === 1 ? 0 : Math.ceil(size / 2))
       for (let at = 0; at < best[part].length;) {

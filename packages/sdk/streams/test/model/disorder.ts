@@ -238,7 +238,7 @@ function* oldRecordFaults({ arrivals, punctual }: Scenario): Generator<string> {
   for (const step of ['process', 'toTable'])
     for (const id of driver.topic<number>(step).readValues()) {
       const { key, at = 0 } = arrivals[id ?? -1] ?? {}
-      const isRecent = (one: Arrival): boolean => one.key === key && one.at < at && one.timestamp + ttl > at
+      const isRecent = (other: Arrival): boolean => other.key === key && other.at < at && other.timestamp + ttl > at
       if (punctual.includes(id ?? -1) && all.some(isRecent)) yield `the state of ${step} expires early: ${id}`
     }
   for (const id of driver.topic('unmatched').readValues())
@@ -262,7 +262,7 @@ export async function disorderFaults(seed: number): Promise<string[]> {
       return faults.map((fault) => `${how}: ${fault}`)
     }),
     ...[...without(steady, restarted), ...without(restarted, steady)].map(
-      (one) => `restarted: a result differs: ${one}`,
+      (result) => `restarted: a result differs: ${result}`,
     ),
   ]
 }

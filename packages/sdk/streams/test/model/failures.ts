@@ -92,6 +92,8 @@ export class Failures {
 
   /** Whether an error message comes from an injected failure. */
   explains(message: string): boolean {
-    return this.areDrawn && [PLANNED, 'the record for', 'the value in the state'].some((one) => message.includes(one))
+    return (
+      this.areDrawn && [PLANNED, 'the record for', 'the value in the state'].some((phrase) => message.includes(phrase))
+    )
   }
 }

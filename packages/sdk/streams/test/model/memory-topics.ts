@@ -36,7 +36,7 @@ export class MemoryTopics {
   }
 
   get offsets(): NewOffset[] {
-    return [...new Map(this.commits.map((one) => [`${one.topic} ${one.partition}`, one])).values()]
+    return [...new Map(this.commits.map((commit) => [`${commit.topic} ${commit.partition}`, commit])).values()]
   }
 
   partitionCount(topic: string): number {
@@ -82,7 +82,7 @@ export class MemoryTopics {
   /** Simulates a crash during the last commit without transactions: only its results and some of its changes remain. */
   interrupt({ changes, offsets }: Commit): void {
     const { random } = this.options
-    this.commits = this.commits.filter((one) => !offsets.includes(one))
+    this.commits = this.commits.filter((offset) => !offsets.includes(offset))
     const groups = changes.filter(({ length }) => length > 0)
     const [partial = [], ...unsent] = groups.slice(random.int(0, groups.length))
     const lost = [...Map.groupBy(partial, ({ topic }) => topic).values()].map((own) =>

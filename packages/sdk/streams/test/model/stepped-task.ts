@@ -121,10 +121,10 @@ export class SteppedTask {
 
   private readProgress(): Progress {
     const { subTopology, partition, topics } = this.deps
-    const committed = topics.offsets.filter((one) => one.partition === partition)
+    const committed = topics.offsets.filter((commit) => commit.partition === partition)
     const offsets = inputTopics(subTopology)
       .filter((topic) => partition < topics.partitionCount(topic))
-      .map((topic) => ({ topic, partition, offset: committed.find((one) => one.topic === topic)?.offset ?? 0 }))
+      .map((topic) => ({ topic, partition, offset: committed.find((commit) => commit.topic === topic)?.offset ?? 0 }))
     return { ...committedState(subTopology, partition, committed), offsets, adopting: [], topicIds: {}, unchecked: [] }
   }
 

@@ -83,7 +83,10 @@ export class Timeline {
     const { topology, disturbances, from, to, idleMs, random } = this.run
     const arrivals = [...this.run.arrivals]
     const deployments = [{ at: from, topology }, ...(this.run.deployments ?? [])]
-    const edges = [...disturbances.flatMap((one) => [one.from, one.to]), ...deployments.map(({ at }) => at)]
+    const edges = [
+      ...disturbances.flatMap((disturbance) => [disturbance.from, disturbance.to]),
+      ...deployments.map(({ at }) => at),
+    ]
     edges.sort((a, b) => a - b)
     for (let [rounds, busyAt] = [0, from]; this.now < to; rounds++) {
       if (rounds > MAX_ROUNDS) throw new Error(`tasks write without an end, at ${new Date(this.now).toISOString()}`)

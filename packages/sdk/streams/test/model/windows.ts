@@ -49,7 +49,7 @@ export function randomWindow(random: Random, late: number): WindowChoice {
       })
       return [...grouped(placed, ({ item, start }) => `${item.key} ${start}`).values()].map((own) => {
         const [{ item, start }] = own as [(typeof own)[0]]
-        const totals = totalsOf(own.map((one) => one.item))
+        const totals = totalsOf(own.map((member) => member.item))
         return { key: item.key, start, end: start + size, at: start + size - 1, ...totals }
       })
     },

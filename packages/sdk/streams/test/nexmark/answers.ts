@@ -119,9 +119,9 @@ export function resultsOf(query: string, results: readonly Result[]): string[] {
   const values = results.map(({ value }) => value)
   if (query === 'q5')
     return sorted(
-      (values as { auctions: number[] }[]).map((one) => ({
-        ...one,
-        auctions: one.auctions.toSorted((a, b) => a - b),
+      (values as { auctions: number[] }[]).map((result) => ({
+        ...result,
+        auctions: result.auctions.toSorted((a, b) => a - b),
       })),
     )
   if (query !== 'q12') return sorted(values)

@@ -87,7 +87,7 @@ describe.each(SUBJECTS)('$name', ({ disk, lose }) => {
     for (const name of await disk.list(copy))
       await disk.writeFile(join(part, name), await disk.readFile(join(copy, name)))
     await disk.rename(part, target)
-    expect([path, part, target].map((one) => disk.hasDatabase(one))).toEqual([false, false, true])
+    expect([path, part, target].map((location) => disk.hasDatabase(location))).toEqual([false, false, true])
     expect(await readKeys(await open(target))).toEqual([200])
   })
 

@@ -38,7 +38,7 @@ it('internal topics have all settings on which results depend, whatever the defa
   const [result] = await cluster.records('counts', { count: 1, timeoutMs: 60_000, value: json<object>() })
   expect(result?.value).toMatchObject({ key: 'Rome', start: Date.UTC(2024, 0, 1, 12), n: 1 })
   const settings = async (name: string): Promise<Record<string, string | null>> =>
-    Object.fromEntries((await admin.topicConfigs(name)).map((one) => [one.name, one.value]))
+    Object.fromEntries((await admin.topicConfigs(name)).map((entry) => [entry.name, entry.value]))
   expect(await settings('cities-per-hour-repartition')).toMatchObject({
     'retention.ms': '-1',
     'retention.bytes': '-1',

@@ -336,7 +336,7 @@ it('each worker has the whole of a global table, and its changes', async () => {
   const order = async (...orders: string[]): Promise<void> =>
     cluster.send(
       'orders',
-      orders.map((one) => ({ value: JSON.stringify(one) })),
+      orders.map((order) => ({ value: JSON.stringify(order) })),
     )
   const invoices = async (count: number): Promise<string[]> =>
     (await cluster.records('invoices', { count, timeoutMs: 60_000, value: json<string>() })).map(

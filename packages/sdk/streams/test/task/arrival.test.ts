@@ -9,7 +9,7 @@ import { Task } from '../../src/task/task.ts'
 const START = Date.UTC(2026, 0, 1)
 const COMMIT_MS = 100
 /** The time that committed records take to reach the downstream task. */
-const WAY_MS = 50
+const TRANSIT_MS = 50
 const TOPIC = 'counting-counts-repartition'
 
 function taskOf(subTopology: SubTopology | undefined, send: (record: OutputRecord) => void): Task {
@@ -60,7 +60,7 @@ it('with arrival time, a delay between sub-topologies does not make records late
     if (now % COMMIT_MS === 0) {
       for (const { topic, marker } of first.takeMarkers())
         written.push({ topic, key: null, value: null, headers: markerHeaders(marker), timestamp: now })
-      onTheWay.push({ at: now + WAY_MS, records: written.splice(0) })
+      onTheWay.push({ at: now + TRANSIT_MS, records: written.splice(0) })
     }
     while ((onTheWay[0]?.at ?? Infinity) <= now)
       for (const record of onTheWay.shift()?.records ?? []) second.process({ ...record, partition: 0, offset: 0 })

@@ -29,10 +29,10 @@ function start(
     subTopology: app.topology().parts.find(({ sinks }) => sinks.some(({ topic }) => topic === 'out')) as SubTopology,
     partition: 0,
     host: {
-      read: (store, key) => stored.find((one) => one.store === store && Buffer.compare(one.key, key) === 0),
+      read: (store, key) => stored.find((entry) => entry.store === store && Buffer.compare(entry.key, key) === 0),
       keys: (store, range) =>
         scanInMemory(
-          stored.filter((one) => one.store === store).map(({ key }) => latin1(key)),
+          stored.filter((entry) => entry.store === store).map(({ key }) => latin1(key)),
           range,
         ),
       global: () => expect.unreachable(),
@@ -182,8 +182,8 @@ it.each(['inner', 'left'] as const)('asOf finds an earlier version of a table jo
   const orders = app.stream('orders', TIMED)
   orders.asOf('priced', offers, { keep: '1h' }, (_order, offer) => offer).to('out')
   const before = start(app)
-  for (const one of [record('discounts', 0), record('prices', 5), record('discounts', 20, { key: 'b' })])
-    before.task.process(one)
+  for (const input of [record('discounts', 0), record('prices', 5), record('discounts', 20, { key: 'b' })])
+    before.task.process(input)
   const after = start(app, {}, before.task.commit().changes)
   for (const { task } of [before, after]) task.process(record('orders', 7, { written: 21 }))
   expect([before.out, after.out]).toEqual([[[5, 0]], [[5, 0]]])
@@ -242,7 +242,7 @@ it.each([true, false])(
       ...commit([], { time: START, isIdle: true, aheadMs: 99 * MINUTE }),
       ...commit([record(REPARTITION, 1), record(REPARTITION, 2)], { time: NOW, isIdle: false }),
     ]
-    for (const one of log.toSpliced(-2, 0, marker({ from: '0_1', time: NOW, isIdle }))) task.process(one)
+    for (const entry of log.toSpliced(-2, 0, marker({ from: '0_1', time: NOW, isIdle }))) task.process(entry)
     expect(out).toMatchObject([{ n: 2 }])
     expect(commit([record(REPARTITION, 100)], { time: NOW, isIdle: false })).toHaveLength(2)
   },
@@ -270,7 +270,7 @@ it('a foreign-key join deletes the stored result of a row whose deletion was com
   const { task } = start(
     app,
     {},
-    state.filter(({ store }) => deleted.every((one) => one.store !== store)),
+    state.filter(({ store }) => deleted.every((change) => change.store !== store)),
   )
   task.process(tombstone)
   expect(task.store('joined').get('a')).toBeUndefined()

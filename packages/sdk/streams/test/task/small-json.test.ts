@@ -35,7 +35,7 @@ it('decodes as json() does, also if a character is changed', () => {
       const [format, text] = [new SmallJson(), JSON.stringify(value)]
       const start = at % (text.length + 1)
       const edited = text.slice(0, start) + inserted + text.slice(start + removed)
-      const all = [text, text, edited].map((one) => Buffer.from(one))
+      const all = [text, text, edited].map((source) => Buffer.from(source))
       expect(all.map((bytes) => outcome(() => format.decode(bytes)))).toEqual(
         all.map((bytes) => outcome(() => json().decode(bytes))),
       )
@@ -70,5 +70,5 @@ it('handles a typical record without falling back to json()', () => {
   expect(writeSmall(value)).toEqual(Uint8Array.from(bytes))
   const { time: _, ...fewer } = value
   const versions = [value, fewer, { ...value, price: 1 }, { ...value, more: 1 }]
-  expect(versions.map((one) => isUnchanged(one, bytes))).toEqual([true, false, false, false])
+  expect(versions.map((version) => isUnchanged(version, bytes))).toEqual([true, false, false, false])
 })

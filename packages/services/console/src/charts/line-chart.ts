@@ -126,6 +126,6 @@ function spreadLabels(wanted: readonly number[]): readonly number[] {
   const order = wanted.map((y, at) => ({ y, at })).toSorted((a, b) => a.y - b.y)
   for (const [at, one] of order.entries()) one.y = Math.max(one.y, (order[at - 1]?.y ?? -Infinity) + LABEL)
   let below = HEIGHT + LABEL
-  for (const one of order.toReversed()) below = one.y = Math.min(one.y, below - LABEL)
+  for (const label of order.toReversed()) below = label.y = Math.min(label.y, below - LABEL)
   return order.toSorted((a, b) => a.at - b.at).map(({ y }) => Number(y.toFixed(1)))
 }

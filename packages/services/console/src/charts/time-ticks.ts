@@ -28,7 +28,7 @@ export function historyWindow(
     const first = Array.from(values).findIndex((value) => !Number.isNaN(value))
     return first < 0 ? [] : [startMs + first * stepMs]
   })
-  const minutes = SHORT_PASTS.find((one) => starts.every((startMs) => startMs >= nowMs - one * MINUTE))
+  const minutes = SHORT_PASTS.find((span) => starts.every((startMs) => startMs >= nowMs - span * MINUTE))
   return {
     fromMs: nowMs - (minutes ?? 60) * MINUTE,
     text: minutes === undefined ? 'last hour' : `last ${minutes} minutes`,
@@ -38,7 +38,7 @@ export function historyWindow(
 /** Round times for the x axis, and `now` if the chart extends into the future. */
 export function timeTicks({ fromMs, toMs, nowMs }: Span): readonly { readonly atMs: number; readonly text: string }[] {
   const length = toMs - fromMs
-  const step = STEPS.find((one) => length / one <= MAX_TICKS) ?? Math.ceil(length / MAX_TICKS / DAY) * DAY
+  const step = STEPS.find((candidate) => length / candidate <= MAX_TICKS) ?? Math.ceil(length / MAX_TICKS / DAY) * DAY
   const first = Math.ceil(fromMs / step) * step
   const isAhead = toMs - nowMs > TEXT * length
   const round = Array.from({ length: Math.floor((toMs - first) / step) + 1 }, (_, at) => first + at * step)

@@ -118,7 +118,7 @@ export class ConnectWatch {
           }),
       ),
     )
-    this.clusters = found.filter((one) => one !== null)
+    this.clusters = found.filter((cluster) => cluster !== null)
     this.gaps = gaps
     this.deps.report(this.findings(groups))
     this.refreshedMs = performance.now()

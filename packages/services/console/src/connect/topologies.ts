@@ -86,7 +86,7 @@ export class Topologies {
 /** Extracts the input and output topics from a topology description. */
 export function parseTopics(description: unknown): ApplicationTopics {
   const { parts, globalTables, internalTopics } = asObject(description)
-  const internal = new Set(asArray(internalTopics).map((one) => asObject(one)['name']))
+  const internal = new Set(asArray(internalTopics).map((internalTopic) => asObject(internalTopic)['name']))
   const nodes = asArray(parts).flatMap((part) => asArray(asObject(part)['nodes']).map(asObject))
   const topicsOf = (wanted: string): readonly string[] =>
     nodes.flatMap(({ type, topic }) =>

@@ -49,7 +49,9 @@ export async function startConsole(options: ConsoleOptions): Promise<Console> {
   const { cluster, watch, log, host, port, serve, connectUrls: urls = [] } = options
   const { client } = cluster
   const groups = (): readonly string[] =>
-    [...(watch.snapshot?.groups.values() ?? [])].flatMap((one) => (one.protocolType === 'connect' ? [one.name] : []))
+    [...(watch.snapshot?.groups.values() ?? [])].flatMap((group) =>
+      group.protocolType === 'connect' ? [group.name] : [],
+    )
   const report = (findings: readonly Finding[]): void => watch.report?.('connectors', findings)
   const connect = new ConnectWatch({ client, groups, urls, report })
   const sessions = new Sessions(cluster)

@@ -7,7 +7,7 @@ const IDLE_MS = 3_600_000
 const LONGEST_MS = 12 * 3_600_000
 const MAX_SESSIONS = 1_000
 /** The maximum number of sessions per user. Another login closes that user's oldest session. */
-const MAX_OF_A_USER = 20
+const MAX_SESSIONS_PER_USER = 20
 const CLEANING_MS = 60_000
 
 interface Session {
@@ -65,7 +65,7 @@ export class Sessions {
       usedMs: now,
     })
     const own = [...this.sessions].filter(([, { visitor }]) => visitor.name === name)
-    const surplus = [...own.slice(0, -MAX_OF_A_USER), ...[...this.sessions].slice(0, -MAX_SESSIONS)]
+    const surplus = [...own.slice(0, -MAX_SESSIONS_PER_USER), ...[...this.sessions].slice(0, -MAX_SESSIONS)]
     await Promise.all(surplus.map(([one]) => this.logOut(one)))
     return { secret }
   }

@@ -118,7 +118,7 @@ it('drains a broker that received its first partition after the plan was made', 
   await admin.createTopic({ name: 'late', assignments: [[3], [1], [2]] })
   // Wait until every broker that the console might query knows the topic.
   const stored = async () => (await admin.logDirs.describe([1, 2, 3])).flatMap(({ replicas }) => replicas)
-  await expect.poll(async () => (await stored()).filter((one) => one.topic === 'late')).toHaveLength(3)
+  await expect.poll(async () => (await stored()).filter((replica) => replica.topic === 'late')).toHaveLength(3)
   expect((await submit(page, '/brokers/3/drain')).status).toBe(200)
   await expect.poll(async () => wordsIn(await read('/brokers'))).toContain('Broker 3 is drained:')
   await expect.poll(async () => (await admin.describeTopic('late')).partitions[0]?.replicas).not.toContain(3)

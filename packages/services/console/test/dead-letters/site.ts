@@ -81,7 +81,7 @@ export class Tab {
 }
 
 export function formWith({ markup, text }: Shown, button: string): { action: string; fields: Fields } {
-  const form = markup.match(/<form[^]*?<\/form>/g)?.find((one) => one.includes(`>${button}</button>`))
+  const form = markup.match(/<form[^]*?<\/form>/g)?.find((candidate) => candidate.includes(`>${button}</button>`))
   if (form === undefined) throw new Error(`There is no button "${button}" in: ${text}`)
   const inputs = form.matchAll(/type="hidden" name="([^"]*)" value="([^"]*)"/g)
   const fields = Object.fromEntries(Array.from(inputs, ([, name, value]) => [name, value]))

@@ -84,7 +84,7 @@ it('moves a group without members to a time, and refuses a plan that is outdated
   const moved = await offsetsOf('billing')
   const records = await shop.cluster.records('orders')
   for (const [partition, offset] of moved.entries()) {
-    const first = records.find((one) => one.partition === partition && one.timestamp >= Date.parse(`${time}Z`))
+    const first = records.find((record) => record.partition === partition && record.timestamp >= Date.parse(`${time}Z`))
     expect(offset).toBe(first?.offset)
   }
   const again = await submit(page, '/groups/billing/offsets')

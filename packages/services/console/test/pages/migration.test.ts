@@ -13,13 +13,13 @@ const copied = (name: string, promoted = false) =>
   })
 
 function request(answers: readonly object[], names: readonly string[], promoted = false): Promise<string> {
-  const copies = answers.map((one, at) => ({
+  const copies = answers.map((response, at) => ({
     topic: names[at],
     partition: 0,
     behindMs: 0,
     problem: null,
     warning: null,
-    ...one,
+    ...response,
   }))
   const nodes = { get: async () => JSON.stringify({ node: 1, problem: null, copies }) }
   const request = requestFor(

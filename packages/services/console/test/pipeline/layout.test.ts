@@ -49,7 +49,7 @@ function problemsOf(graph: Graph): readonly string[] {
     return points.length < 2 || !at(from, start) || !at(to, end) || !goesRight || crosses
   })
   const shown = boxes.filter(({ isRepeated }) => !isRepeated).map(({ id }) => id)
-  const missing = graph.nodes.filter(({ id }) => shown.filter((one) => one === id).length !== 1)
+  const missing = graph.nodes.filter(({ id }) => shown.filter((shownId) => shownId === id).length !== 1)
   const edges = new Set(ways.map(({ from, to }) => `${from} ${to}`))
   const lost = graph.edges.filter(({ from, to }) => !edges.has(`${from} ${to}`))
   return Object.entries({ outside, misplaced, covered, bent: curved, missing, lost }).flatMap(([what, found]) =>

@@ -39,7 +39,7 @@ function program(name: string, change: Partial<Program> = {}): Program {
 
 test('connectors, applications and groups become programs with their topics', () => {
   const found = new Map(
-    buildPrograms(SHOP, CONNECTORS, new Map(Object.entries(TOPOLOGIES))).map((one) => [one.name, one]),
+    buildPrograms(SHOP, CONNECTORS, new Map(Object.entries(TOPOLOGIES))).map((program) => [program.name, program]),
   )
   expect(found.get('search-index')).toMatchObject({ kind: 'sink', tone: 'err', tasks: '1 of 3 tasks failed' })
   expect(found.get('archive')).toMatchObject({ tone: 'warn', tasks: '1 of 4 tasks paused', behindMs: 5_000 })

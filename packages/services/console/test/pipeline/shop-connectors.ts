@@ -138,8 +138,8 @@ export function withPipeline(shop: ClusterSnapshot): ClusterSnapshot {
   })
   return {
     ...shop,
-    topics: new Map([...shop.topics, ...topics.map((one) => [one.name, one] as const)]),
-    groups: new Map([...shop.groups, ...groups.map((one) => [one.name, one] as const)]),
+    topics: new Map([...shop.topics, ...topics.map((state) => [state.name, state] as const)]),
+    groups: new Map([...shop.groups, ...groups.map((state) => [state.name, state] as const)]),
     findings: [...shop.findings, failed],
   }
 }

@@ -28,9 +28,9 @@ export async function checkCertificates(
   tls: TlsOptions,
 ): Promise<readonly CheckResult[]> {
   const shown = await Promise.all(addresses.map((address) => fetchCertificate(address, tls)))
-  const known = shown.filter((one) => one !== null)
+  const known = shown.filter((certificate) => certificate !== null)
   if (known.length === 0) return []
-  const found = known.flatMap((one) => diagnoseCertificate(one, new Date()))
+  const found = known.flatMap((certificate) => diagnoseCertificate(certificate, new Date()))
   return orOk('certificates', found, `The certificates of ${known.length} addresses are valid.`)
 }
 

@@ -43,7 +43,10 @@ export async function checkPartitions(
     diagnoseBroker({ id, isRunning: !fenced, directories: [], fullAtMs: null }, null, 0),
   )
   const ofTopics = topics.flatMap(({ name, partitions: all }, at) => {
-    const partitions = all.map((one) => ({ ...one, leader: one.leader < 0 ? null : one.leader }))
+    const partitions = all.map((partition) => ({
+      ...partition,
+      leader: partition.leader < 0 ? null : partition.leader,
+    }))
     return diagnoseTopic({ name, partitions, minInSync: minInSync[at] ?? null }, brokerSet) ?? []
   })
   const found = [...ofBrokers, ...rankFindings(mergeFindings(ofTopics))]

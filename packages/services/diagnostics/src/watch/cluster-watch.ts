@@ -152,7 +152,7 @@ export class ClusterWatch implements ClusterView {
     await this.traffic.refresh(context, { ...trackers, running: cluster.running })
     const { ending } = this.traffic
     const isNew = ({ kind, subject }: Finding): boolean =>
-      !ending.some((one) => one.kind === kind && one.subject?.name === subject?.name)
+      !ending.some((other) => other.kind === kind && other.subject?.name === subject?.name)
     const reported = [...ending, ...[...this.reports.values()].flat().filter(isNew)]
     const missing = [...groups.waiting, ...this.traffic.waiting.uses()].filter(
       ({ topic }) => !topics.trackers.has(topic),

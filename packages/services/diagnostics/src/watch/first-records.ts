@@ -67,6 +67,8 @@ async function fetchReportedLag(
 }
 
 function findFirstUnread(reported: GroupLag['partitions'], { topic, partition, committed }: TrackedPosition): number {
-  const same = reported.find((one) => one.topic === topic && one.partition === partition && one.offset === committed)
+  const same = reported.find(
+    (entry) => entry.topic === topic && entry.partition === partition && entry.offset === committed,
+  )
   return same === undefined || same.logEnd === null || same.lag === null ? committed : same.logEnd - same.lag
 }

@@ -166,9 +166,9 @@ export class GroupsReader {
       const timeMs = world.wallMs() - age
       const offsets = await endsAt(context, partitions, timeMs)
       // A partition without a leader is dropped here, and retried at the next refresh.
-      partitions = partitions.filter((one, at) => {
+      partitions = partitions.filter((entry, at) => {
         const offset = offsets[at] ?? null
-        if (offset !== null) one.marks.push({ timeMs, offset })
+        if (offset !== null) entry.marks.push({ timeMs, offset })
         return offset !== null
       })
       await slices.yieldNow()

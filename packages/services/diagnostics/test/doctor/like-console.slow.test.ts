@@ -41,7 +41,7 @@ async function agreedOn({ client }: TestCluster, count: number, metrics = ''): P
   }, 200_000)
 }
 
-const matching = (...patterns: readonly RegExp[]) => patterns.map((one) => expect.stringMatching(one) as string)
+const matching = (...patterns: readonly RegExp[]) => patterns.map((pattern) => expect.stringMatching(pattern) as string)
 
 it('the doctor and the console judge brokers and topics alike', async () => {
   await using cluster = await createTestCluster({ nodes: 3 })

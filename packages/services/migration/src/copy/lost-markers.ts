@@ -133,7 +133,7 @@ function withAborts(
     const first = end - ended.length
     return [
       ...gaps(baseOffset(batch, 0), first),
-      ...ended.map((one, n) => buildAbortMarker(one.transaction, first + n)),
+      ...ended.map((aborted, n) => buildAbortMarker(aborted.transaction, first + n)),
     ]
   })
   return { whole, unended: [...overtaken, ...left] }

@@ -177,7 +177,7 @@ function pairQuotas(theirs: readonly ClientQuotas[], own: readonly ClientQuotas[
 
 function without<T>(all: readonly T[], present: readonly T[]): readonly T[] {
   const known = new Set(present.map(canonicalText))
-  return all.filter((one) => !known.has(canonicalText(one)))
+  return all.filter((item) => !known.has(canonicalText(item)))
 }
 
 /** Serializes a value with sorted keys, so that comparisons ignore field order. */

@@ -61,7 +61,7 @@ export class TargetOffsets {
 
   constructor(offsets: readonly MarkedOffset[], listing: GroupListing | undefined) {
     const hasRun = listing !== undefined && hasHadMembers(listing)
-    this.byPartition = new Map(offsets.map((one) => [partitionKey(one), one]))
+    this.byPartition = new Map(offsets.map((offset) => [partitionKey(offset), offset]))
     this.moved = new Set(hasRun ? offsets.filter(isOwn).map(({ topic }) => topic) : [])
   }
 
@@ -96,7 +96,7 @@ export async function readTargetOffsets(
   // Read the offsets before listing the groups, so that a group that gains its first member in between is not taken for
   // one without members.
   const found = await outcomes(admin.groups.markedOffsets(ids))
-  const listings = new Map((await admin.groups.list()).map((one) => [one.groupId, one]))
+  const listings = new Map((await admin.groups.list()).map((listing) => [listing.groupId, listing]))
   return ids.map((id, at) => {
     const offsets = found[at] ?? []
     return offsets instanceof Error ? offsets : new TargetOffsets(offsets, listings.get(id))
@@ -130,7 +130,9 @@ async function copyOnce(
   // Read the target first, so that an offset is only ever replaced by one that was read from the source later.
   const present = await readTargetOffsets(target, ids)
   const wanted = await outcomes(source.admin.groups.offsetsOfAll(ids))
-  const offsets = wanted.map((all) => (all instanceof Error ? [] : all.flatMap((one) => toTargetOffsets(one, topics))))
+  const offsets = wanted.map((all) =>
+    all instanceof Error ? [] : all.flatMap((commit) => toTargetOffsets(commit, topics)),
+  )
   const ends = await readEndOffsets(target, offsets.flat())
   const failed: CopiedGroups['failed'][number][] = []
   const changes = ids.flatMap((group, at) => {
@@ -138,13 +140,16 @@ async function copyOnce(
     if (there instanceof Error) failed.push({ group, problem: there.message })
     else if (here instanceof Error && offsets[at]?.length !== 0) failed.push({ group, problem: here.message })
     if (here instanceof Error) return []
-    const followed = (offsets[at] ?? []).filter((one) => here.follows(one))
-    const left = followed.find((one) => !ends.has(partitionKey(one)))
+    const followed = (offsets[at] ?? []).filter((commit) => here.follows(commit))
+    const left = followed.find((commit) => !ends.has(partitionKey(commit)))
     if (left !== undefined)
       failed.push({ group, problem: `${left.topic}-${left.partition} has no leader here, or was not created yet` })
     const changed = followed
-      .flatMap((one) => nextCopy(one, ends.get(partitionKey(one)), here.get(one)))
-      .filter((one) => isRenewal || here.get(one)?.offset !== one.offset || here.get(one)?.metadata !== one.metadata)
+      .flatMap((commit) => nextCopy(commit, ends.get(partitionKey(commit)), here.get(commit)))
+      .filter(
+        (commit) =>
+          isRenewal || here.get(commit)?.offset !== commit.offset || here.get(commit)?.metadata !== commit.metadata,
+      )
     return changed.length === 0 ? [] : [{ group, changed }]
   })
   for (let from = 0; from < changes.length; from += CHUNK_SIZE)
@@ -202,7 +207,7 @@ function toTargetOffsets(
 
 /** Returns the end offsets, omitting partitions without a leader. */
 async function readEndOffsets({ admin }: Client, all: readonly PartitionId[]): Promise<ReadonlyMap<string, number>> {
-  const topicPartitions = new Map(all.map((one) => [partitionKey(one), one]))
+  const topicPartitions = new Map(all.map((topicPartition) => [partitionKey(topicPartition), topicPartition]))
   const found = await admin.partitionOffsets([...topicPartitions.values()], 'latest')
   return new Map(
     [...topicPartitions.keys()].flatMap((topicPartition, at) =>

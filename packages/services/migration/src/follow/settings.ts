@@ -53,7 +53,7 @@ async function alterSettings(
   const problems: string[] = []
   const changed = pairs.flatMap(({ copy }, at) => {
     const [wanted, present] = [theirs[at] ?? [], own[at] ?? []]
-    const failure = [wanted, present].find((one) => one instanceof Error)
+    const failure = [wanted, present].find((outcome) => outcome instanceof Error)
     if (failure !== undefined) problems.push(`topic ${copy}: ${failure.message}`)
     if (wanted instanceof Error || present instanceof Error) return []
     const changes = settingChanges(wanted, present)
@@ -61,8 +61,8 @@ async function alterSettings(
   })
   if (changed.length === 0) return problems
   const results = await outcomes(target.admin.configs.alter(changed).then(() => []))
-  const refused = results.flatMap((one, at) =>
-    one instanceof Error ? [`topic ${changed[at]?.name}: ${one.message}`] : [],
+  const refused = results.flatMap((outcome, at) =>
+    outcome instanceof Error ? [`topic ${changed[at]?.name}: ${outcome.message}`] : [],
   )
   return [...problems, ...refused]
 }
@@ -79,7 +79,7 @@ export function settingChanges(
 ): Readonly<Record<string, ConfigChange>> {
   const known = new Set(present.map(({ name }) => name))
   const given = translate(wanted).settings
-  const own = new Map(present.flatMap((one) => (isOfTopic(one) ? [[one.name, one.value] as const] : [])))
+  const own = new Map(present.flatMap((entry) => (isOfTopic(entry) ? [[entry.name, entry.value] as const] : [])))
   return Object.fromEntries([
     ...[...given].filter(([name, value]) => known.has(name) && own.get(name) !== value),
     // Keep delete protection, which a mirror may have even if its source does not. Apache Kafka has no such setting.

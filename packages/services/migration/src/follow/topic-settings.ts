@@ -68,9 +68,9 @@ function withTimestampLimits(entries: readonly ConfigEntry[]): readonly ConfigEn
   const old = entries.find(({ name }) => name === DIFFERENCE)
   if (old === undefined) return entries
   const limits = DIRECTIONS.map(
-    (name) => entries.find((one) => one.name === name && one.value !== NO_LIMIT) ?? { ...old, name },
+    (name) => entries.find((entry) => entry.name === name && entry.value !== NO_LIMIT) ?? { ...old, name },
   )
-  return [...entries.filter((one) => one !== old && !DIRECTIONS.includes(one.name)), ...limits]
+  return [...entries.filter((entry) => entry !== old && !DIRECTIONS.includes(entry.name)), ...limits]
 }
 
 function isAccepted(name: string, value: string): boolean {

@@ -47,10 +47,10 @@ export async function readEnds(source: Client, target: Client, topics: readonly 
   // Read the mirror first. In the other order, it could appear to be ahead of a source that is being written to.
   const own = await target.admin.partitionOffsets(topicPartitions.map(targetPartition), 'latest')
   const there = await source.admin.partitionOffsets(topicPartitions.map(sourcePartition), 'latest')
-  const ends = topicPartitions.map((one, at) => ({
-    ...one,
+  const ends = topicPartitions.map((moved, at) => ({
+    ...moved,
     own: own[at] ?? null,
-    source: one.isOnlyHere ? 0 : (there[at] ?? null),
+    source: moved.isOnlyHere ? 0 : (there[at] ?? null),
   }))
   return { ends, orphans }
 }
@@ -61,7 +61,7 @@ export async function findOrigins(
   topics: readonly MovedTopic[],
 ): Promise<(topic: MovedTopic) => TopicMetadata | string> {
   const clusterId = await readClusterId(source)
-  const theirs = new Map((await source.admin.listTopics()).map((one) => [one.name, one]))
+  const theirs = new Map((await source.admin.listTopics()).map((metadata) => [metadata.name, metadata]))
   const unlisted = topics.filter((topic) => !theirs.has(topic.source) && otherCluster(topic, clusterId) === null)
   const denied = await deniedTopics(source, [...new Set(unlisted.map((topic) => topic.source))])
   return (topic) =>

@@ -58,7 +58,7 @@ export async function failBack(
   const back = new Failback({ source, target, readers, onRecords })
   for (const [{ name }, problem] of orphans) back.problems.push(`${name}: ${problem}`)
   for (let from = 0; from < ends.length; from += CONCURRENCY)
-    await Promise.all(ends.slice(from, from + CONCURRENCY).map((one) => back.copyPartitionBack(one)))
+    await Promise.all(ends.slice(from, from + CONCURRENCY).map((moved) => back.copyPartitionBack(moved)))
   await quiet
   await back.findProducers(promoted)
   await back.copyGroupsBack(topics)
@@ -187,7 +187,7 @@ class Failback implements FailbackResult {
         if (all instanceof Error) throw all
         const here = new TargetOffsets(all, group)
         const offsets = all.filter(({ topic }) => names.has(topic))
-        const own = offsets.filter((one) => !here.follows(one))
+        const own = offsets.filter((commit) => !here.follows(commit))
         const isIdle = !hasMembers(group) && !own.some(({ isPending }) => isPending)
         if (own.length > 0 && !isIdle) this.reading.push(groupId)
         else if (own.length > 0 || (offsets.length > 0 && isIdle && hasHadMembers(group)))
@@ -205,11 +205,16 @@ class Failback implements FailbackResult {
   ): Promise<void> {
     const { groups } = this.deps.source.admin
     const there = new Map(
-      (await groups.offsets(group).catch(needingRead)).map((one) => [`${one.topic}/${one.partition}`, one.offset]),
+      (await groups.offsets(group).catch(needingRead)).map((commit) => [
+        `${commit.topic}/${commit.partition}`,
+        commit.offset,
+      ]),
     )
     // Skip offsets that were only copied from the source: the source's own offset is newer, even if it is lower. Copy
     // them back only if they have expired there.
-    const own = all.filter((one) => !here.follows(one) || !there.has(`${names.get(one.topic)}/${one.partition}`))
+    const own = all.filter(
+      (commit) => !here.follows(commit) || !there.has(`${names.get(commit.topic)}/${commit.partition}`),
+    )
     const left: string[] = []
     const beyond: string[] = []
     const offsets = own.flatMap(({ topic: name, partition, offset: wanted, metadata = '' }) => {

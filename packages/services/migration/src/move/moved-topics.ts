@@ -76,8 +76,8 @@ function parseOffsets(text: string, partitions: number): readonly (number | null
   const parts = text.trim().split(',')
   // A partition that was added after the promotion has nothing from the source.
   const added = text.trim() === '' ? '' : '0'
-  return Array.from({ length: partitions }, (_, at) => parts[at] ?? added).map((one) =>
-    one === '' ? null : Number(one),
+  return Array.from({ length: partitions }, (_, at) => parts[at] ?? added).map((offset) =>
+    offset === '' ? null : Number(offset),
   )
 }
 

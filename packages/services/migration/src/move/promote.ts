@@ -123,7 +123,7 @@ function classifyProblems(
   ignoresAclErrors: boolean,
 ): { readonly blocking: readonly string[]; readonly note: string | null } {
   const blocks = ({ blocksPromotion }: AccessProblem): boolean => blocksPromotion && !ignoresAclErrors
-  const others = problems.filter((one) => !blocks(one)).map(({ message }) => message)
+  const others = problems.filter((problem) => !blocks(problem)).map(({ message }) => message)
   const blocking = problems.filter(blocks).map(({ message }) => message)
   return { blocking, note: blocking.length > 0 ? OVERRIDE : others.length > 0 ? others.join('; ') : null }
 }
@@ -146,7 +146,9 @@ async function tryRest({ source, target, topics }: Move): Promise<readonly strin
   const resources = topics.map((topic) => ({ type: 'topic' as const, name: topic.source }))
   const settings = await outcomes(source.admin.configs.describe(resources, { documentation: false }))
   return [
-    ...settings.flatMap((one, at) => (one instanceof Error ? `topic ${topics[at]?.name}: ${one.message}` : [])),
+    ...settings.flatMap((outcome, at) =>
+      outcome instanceof Error ? `topic ${topics[at]?.name}: ${outcome.message}` : [],
+    ),
     ...groups.flatMap(({ group, problem }) => (problem === undefined ? [] : `group ${group}: ${problem}`)),
   ]
 }

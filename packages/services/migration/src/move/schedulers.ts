@@ -81,7 +81,7 @@ export async function findUncopied(
   )
   if (pairs.length === 0) return []
   const own = new Set((await target.admin.listTopics()).map(({ name }) => name))
-  const moved = new Map((await movedTopics(target)).map((one) => [one.name, one]))
+  const moved = new Map((await movedTopics(target)).map((mirror) => [mirror.name, mirror]))
   const isLocal = (name: string): boolean => own.has(name) && !moved.has(name)
   const problems: string[] = []
   for (const { name, counterpart } of pairs) {
@@ -134,7 +134,10 @@ export async function failbackAdvice(
   if (promoted.length === 0) return []
   const copies = new Set(topics.map(({ name }) => name))
   const problems: string[] = []
-  for (const { name } of await relatedPairs(target, new Map(promoted.map((one) => [one.name, [one.source]])))) {
+  for (const { name } of await relatedPairs(
+    target,
+    new Map(promoted.map((mirror) => [mirror.name, [mirror.source]])),
+  )) {
     const topic = scheduleTarget(name)
     if (topic !== null && copies.has(name) && (incomplete.has(name) || incomplete.has(topic)))
       problems.push(
@@ -176,7 +179,7 @@ async function hasPendingRecords(client: Client, topic: string): Promise<boolean
   if (group === undefined) return false
   const offsets = await (group.type === 'share' ? admin.shareGroups : admin.groups).offsets(group.groupId)
   const assign = (await admin.describeTopic(topic)).partitions.map(({ partition }) => {
-    const offset = offsets.find((one) => one.topic === topic && one.partition === partition)?.offset ?? 0
+    const offset = offsets.find((commit) => commit.topic === topic && commit.partition === partition)?.offset ?? 0
     return { topic, partition, from: { offset: Math.max(0, offset) } }
   })
   for await (const _ of client.consumer({ assign, until: 'end', onOutOfRange: 'earliest' })) return true

@@ -61,7 +61,7 @@ export async function startMove(
   const created = new Set(missing.map(({ name }) => name).filter((name) => !failures.has(name)))
   // List the mirrors only after creating them. A concurrent command, or a request whose response was lost, may have
   // created some.
-  const copies = new Map((await movedTopics(target)).map((one) => [one.name, one]))
+  const copies = new Map((await movedTopics(target)).map((mirror) => [mirror.name, mirror]))
   const known: string[] = []
   const refused = unknown.map((topic) => ({ topic, problem: denied.get(topic) ?? UNKNOWN }))
   for (const { topic: one, name: topic } of all) {
@@ -100,7 +100,7 @@ async function createWithParents(
   )
   const failures = await createCopies(target, parents, clusterId)
   if (children.length === 0) return failures
-  const copies = new Map((await movedTopics(target)).map((one) => [one.name, one]))
+  const copies = new Map((await movedTopics(target)).map((mirror) => [mirror.name, mirror]))
   const created = new Set(parents.map(({ name }) => name).filter((name) => !failures.has(name)))
   const { ready = [], blocked = [] } = Object.groupBy(children, ({ name }) => {
     const parent = ownerOf(name) as string
@@ -128,7 +128,7 @@ export async function createCopies(
   for (let from = 0; from < topics.length; from += CHUNK_SIZE) {
     const some = topics.slice(from, from + CHUNK_SIZE).map((topic) => toMirrorTopic(topic, clusterId, brokers.length))
     const results = await outcomes(admin.createTopics(some).then(() => []))
-    if (results.some((one) => isUnknownSetting(one, SOURCE_CLUSTER)))
+    if (results.some((outcome) => isUnknownSetting(outcome, SOURCE_CLUSTER)))
       return new Map([...failures, ...(await createCopies(target, topics.slice(from), null))])
     for (const [at, { name }] of some.entries()) {
       const result = results[at]
@@ -153,7 +153,9 @@ function toMirrorTopic({ topic, name }: NewCopy, clusterId: string | null, broke
 }
 
 export function maxReplicas(topics: readonly TopicWithSettings[]): number {
-  return topics.flatMap(({ partitions }) => partitions).reduce((max, one) => Math.max(max, one.replicas.length), 1)
+  return topics
+    .flatMap(({ partitions }) => partitions)
+    .reduce((max, partition) => Math.max(max, partition.replicas.length), 1)
 }
 
 /**

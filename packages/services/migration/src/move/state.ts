@@ -59,7 +59,9 @@ export function migrationState(
  * too, so the highest end offset wins.
  */
 function latestReports(reported: readonly CopyStatus[]): readonly CopyStatus[] {
-  const latest = new Map(reported.toSorted((a, b) => a.endOffset - b.endOffset).map((one) => [one.partition, one]))
+  const latest = new Map(
+    reported.toSorted((a, b) => a.endOffset - b.endOffset).map((report) => [report.partition, report]),
+  )
   return [...latest.values()].toSorted(
     (a, b) => Number(b.state === 'stopped') - Number(a.state === 'stopped') || a.partition - b.partition,
   )
@@ -68,13 +70,13 @@ function latestReports(reported: readonly CopyStatus[]): readonly CopyStatus[] {
 function copyState(topic: Topic, led: readonly CopyStatus[]): CopyState {
   const { name, source, partitions } = topic
   const texts = (kind: 'problem' | 'warning'): readonly string[] =>
-    led.flatMap((one) => (one[kind] === null ? [] : `${name}-${one.partition}: ${one[kind]}`))
+    led.flatMap((report) => (report[kind] === null ? [] : `${name}-${report.partition}: ${report[kind]}`))
   const copy = { name, source, partitions, warnings: texts('warning') }
   if (topic.isPromoted) return { ...copy, state: 'promoted', missing: null, behindMs: null, problems: [] }
   const isKnown = led.length >= partitions && led.every(({ sourceEnd }) => sourceEnd !== null)
-  const reported = led.reduce((sum, one) => sum + Math.max(0, (one.sourceEnd ?? 0) - one.endOffset), 0)
+  const reported = led.reduce((sum, report) => sum + Math.max(0, (report.sourceEnd ?? 0) - report.endOffset), 0)
   const { missing = isKnown ? reported : null } = topic
-  const behindMs = isKnown ? led.reduce((max, one) => Math.max(max, one.behindMs), 0) : null
+  const behindMs = isKnown ? led.reduce((max, report) => Math.max(max, report.behindMs), 0) : null
   const problems = [...texts('problem'), ...(topic.problems ?? [])]
   const found = { ...copy, missing, behindMs, problems }
   if (led[0]?.state === 'stopped') return { ...found, state: 'stopped' }

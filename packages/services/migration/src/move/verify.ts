@@ -238,7 +238,10 @@ function recordKey({ key }: ConsumedRecord): string {
 }
 
 function computeChecksum(value: Uint8Array, headers: ConsumedRecord['headers']): string {
-  const texts = headers.map((one) => [one.key, one.value === null ? null : Buffer.from(one.value).toString('latin1')])
+  const texts = headers.map((header) => [
+    header.key,
+    header.value === null ? null : Buffer.from(header.value).toString('latin1'),
+  ])
   return hash('sha256', Buffer.concat([Buffer.from(JSON.stringify(texts)), value]), 'base64').slice(0, 12)
 }
 

@@ -113,7 +113,7 @@ function checkSuperUsers(settings: readonly ConfigEntry[], here: Properties): re
   const fix = 'Add those that applications use to super.users on all nodes, or give them ACLs.'
   if (value === null)
     return [attentionNote('The source has super.users, which it does not show. They are not copied.', fix)]
-  const usersIn = (text = ''): string[] => text.split(';').flatMap((one) => one.trim() || [])
+  const usersIn = (text = ''): string[] => text.split(';').flatMap((user) => user.trim() || [])
   const own = usersIn(here.get('super.users'))
   return noteForNames(
     usersIn(value).filter((user) => !own.includes(user)),

@@ -62,7 +62,7 @@ export async function planMove(
     ...(await closedGroups(source, view)),
     ...differences({ ...view, here, prefix }),
   ]
-  const partitions = topics.reduce((sum, one) => sum + one.partitions.length, 0)
+  const partitions = topics.reduce((sum, topic) => sum + topic.partitions.length, 0)
   return { topics: topics.length, partitions, bytes, seconds, notes }
 }
 
@@ -75,13 +75,13 @@ async function readTopicBytes({ admin }: Client, topics: readonly TopicWithSetti
     const key = `${topic}/${partition}`
     if (names.has(topic)) largest.set(key, Math.max(remote?.logBytes ?? bytes, largest.get(key) ?? 0))
   }
-  return [...largest.values()].reduce((sum, one) => sum + one, 0)
+  return [...largest.values()].reduce((sum, size) => sum + size, 0)
 }
 
 async function readFreeBytes({ admin }: Client): Promise<number | null> {
   const dirs = await admin.logDirs.describe(undefined, { partitions: [] }).catch(() => [])
   const free = dirs.flatMap(({ usableBytes }) => usableBytes ?? [])
-  return free.length === 0 ? null : free.reduce((sum, one) => sum + one, 0)
+  return free.length === 0 ? null : free.reduce((sum, size) => sum + size, 0)
 }
 
 function checkDiskSpace(

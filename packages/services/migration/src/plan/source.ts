@@ -80,8 +80,8 @@ export async function closedGroups({ admin }: Client, { groups }: SourceView): P
     .filter(({ type }) => type === '' || GROUPS_WITH_OFFSETS.includes(type.toLowerCase()))
     .map(({ groupId }) => groupId)
   const offsets = await outcomes(admin.groups.offsetsOfAll(ids))
-  const isDenied = (one: unknown): boolean =>
-    one instanceof KafkaError && one.code === ErrorCode.GROUP_AUTHORIZATION_FAILED
+  const isDenied = (outcome: unknown): boolean =>
+    outcome instanceof KafkaError && outcome.code === ErrorCode.GROUP_AUTHORIZATION_FAILED
   return noteForNames(
     ids.filter((_, at) => isDenied(offsets[at])),
     (list) =>

@@ -53,10 +53,10 @@ export async function takenNames(
   { prefix = '', clusterId }: Pick<StartOptions, 'prefix'> & { readonly clusterId: string },
 ): Promise<readonly PlanNote[]> {
   const own = new Set((await target.admin.listTopics()).map(({ name }) => name))
-  const copies = new Map((await movedTopics(target)).map((one) => [one.name, one]))
-  const taken = topics.flatMap((one) => {
-    const name = copyName(one.name, prefix)
-    return own.has(name) && !isCopyOf(copies.get(name), one, clusterId) ? name : []
+  const copies = new Map((await movedTopics(target)).map((mirror) => [mirror.name, mirror]))
+  const taken = topics.flatMap((candidate) => {
+    const name = copyName(candidate.name, prefix)
+    return own.has(name) && !isCopyOf(copies.get(name), candidate, clusterId) ? name : []
   })
   const { retries = [], others = [] } = Object.groupBy(taken, (name) =>
     isRetryTopic(ownerOf(name) ?? name) ? 'retries' : 'others',
@@ -197,7 +197,7 @@ export function checkSettings(
 }
 
 function checkUnsupported(all: readonly (Translated & { readonly name: string })[]): readonly PlanNote[] {
-  const ignored = new Set(all.flatMap((one) => one.ignored).filter((name) => !TIERING.includes(name)))
+  const ignored = new Set(all.flatMap((translated) => translated.ignored).filter((name) => !TIERING.includes(name)))
   const replaced = all.flatMap(({ name, replaced: texts }) => texts.map((text) => ({ name, text })))
   return [
     // List all ignored settings without abbreviating, because there are few and each may matter.

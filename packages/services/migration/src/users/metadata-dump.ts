@@ -109,7 +109,10 @@ function collectUsers(parts: readonly DumpFile[]): DumpedUsers {
   const credentials = new Map<string, StoredScramCredential>()
   const seen = new Map<string, DumpedUsers['removed'][number]>()
   const current = new Set(currentRecords(parts))
-  for (const record of [...parts.flatMap(({ records }) => records).filter((one) => !current.has(one)), ...current]) {
+  for (const record of [
+    ...parts.flatMap(({ records }) => records).filter((candidate) => !current.has(candidate)),
+    ...current,
+  ]) {
     const { type, data } = record
     const mechanism = MECHANISMS[data.mechanism]
     if (mechanism === undefined) continue

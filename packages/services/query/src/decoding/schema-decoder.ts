@@ -147,7 +147,7 @@ export class SchemaDecoder {
           this.failure = message
           if (!this.missing.has(key)) throw error
           // Keep using the cached results until the registry is back.
-          for (const one of this.missing.keys()) this.missing.set(one, performance.now())
+          for (const missingKey of this.missing.keys()) this.missing.set(missingKey, performance.now())
           continue
         }
         this.addMissing(key, record, {
@@ -168,7 +168,7 @@ export class SchemaDecoder {
       if (isRetriable(error) && !isForbidden(error)) throw error
       return []
     })
-    return versions.length > 0 && versions.every((one) => one.subject.endsWith('-value'))
+    return versions.length > 0 && versions.every((version) => version.subject.endsWith('-value'))
   }
 
   /** Decodes a key or value. Returns null if it has no schema and no schema type is forced. */

@@ -57,18 +57,18 @@ export async function readMerged(
   while (open.length > 0) {
     await readWindows(client, open, { budget: { count, bytes: maxBytes / open.length }, signal, keep: kept })
     const all = mergeOrder(
-      partitions.map((one) => one.records),
+      partitions.map((reader) => reader.records),
       side,
     )
     taken = withinBytes(all.slice(0, count), maxBytes)
     const counts = Map.groupBy(taken, ({ record }) => record.partition)
-    for (const one of partitions) one.taken = counts.get(one.range.partition)?.length ?? 0
+    for (const reader of partitions) reader.taken = counts.get(reader.range.partition)?.length ?? 0
     // Keep reading partitions whose records were all selected, because their next records may belong to the result too.
-    open = partitions.filter((one) => !one.isAtEnd && one.taken === one.records.length)
+    open = partitions.filter((reader) => !reader.isAtEnd && reader.taken === reader.records.length)
     if (taken.reduce((sum, { bytes }) => sum + bytes, 0) >= maxBytes)
-      open = open.filter((one) => one.records.at(-1) !== taken.at(-1))
+      open = open.filter((reader) => reader.records.at(-1) !== taken.at(-1))
   }
-  const rest = partitions.map((one) => one.rest)
+  const rest = partitions.map((reader) => reader.rest)
   const chosen = (side === 'newest' ? taken.toReversed() : taken).map(({ record }) => record)
   const records = keptBytes > KEPT_RESULTS * maxBytes ? await readAgain(client, chosen, signal) : chosen
   return { records, rest, isFull: taken.length < count && countOffsets(rest) > 0 }
@@ -91,11 +91,11 @@ async function readWindows(
   partitions: readonly PartitionRecords[],
   { budget, signal, keep }: Round,
 ): Promise<void> {
-  const byNumber = new Map(partitions.map((one) => [one.range.partition, one]))
+  const byNumber = new Map(partitions.map((reader) => [reader.range.partition, reader]))
   const reading = new Set(partitions)
-  for (const one of partitions) one.beginWindow(budget)
+  for (const reader of partitions) reader.beginWindow(budget)
   while (reading.size > 0) {
-    const windows = Array.from(reading, (one) => one.unread)
+    const windows = Array.from(reading, (reader) => reader.unread)
     let wastedBytes = 0
     for await (const records of readRanges(client, windows, { signal, maxRecords: budget.count + 1 })) {
       const own = byNumber.get((records[0] as ConsumedRecord).partition) as PartitionRecords
@@ -109,7 +109,7 @@ async function readWindows(
     signal?.throwIfAborted()
     if (wastedBytes <= MAX_WASTED_BYTES) break
   }
-  for (const one of partitions) one.endWindow()
+  for (const reader of partitions) reader.endWindow()
 }
 
 /** Refetches the records whose data was dropped. Records that have since been deleted are omitted. */

@@ -100,7 +100,7 @@ export class PartitionRecords {
       this.size = refused - (found[0] as SizedRecord).record.offset
       return
     }
-    for (const one of this.side === 'newest' ? found.toReversed() : found) this.records.push(one)
+    for (const sized of this.side === 'newest' ? found.toReversed() : found) this.records.push(sized)
     this.cursor = this.side === 'newest' ? window.start : (refused ?? window.end)
     this.size *= GROWTH
   }

@@ -28,7 +28,7 @@ export async function resolveRanges(
   { from = 'earliest', to = 'latest', partitions, onlyLed = false }: TopicBounds = {},
 ): Promise<readonly OffsetRange[]> {
   const known = (await admin.describeTopic(topic)).partitions.map(({ partition }) => partition)
-  const missing = partitions?.find((one) => !known.includes(one))
+  const missing = partitions?.find((wanted) => !known.includes(wanted))
   if (missing !== undefined)
     throw new KafkaError(
       ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
@@ -36,7 +36,7 @@ export async function resolveRanges(
       `it has partitions 0 to ${known.length - 1}`,
     )
   const topicPartitions = known
-    .filter((one) => partitions?.includes(one) ?? true)
+    .filter((index) => partitions?.includes(index) ?? true)
     .map((partition) => ({ topic, partition }))
   const [first, last] = await Promise.all([
     admin.partitionOffsets(topicPartitions, 'earliest'),

@@ -64,7 +64,7 @@ export async function readPage(client: Client, request: PageRequest): Promise<Re
   const starts = Object.fromEntries(later.map(({ partition, start }) => [partition, start]))
   const all = whole.filter(({ partition }) => partition in starts)
   const wanted = partitions ?? description.partitions.map(({ partition }) => partition)
-  const withoutLeader = wanted.filter((one) => !all.some(({ partition }) => partition === one))
+  const withoutLeader = wanted.filter((index) => !all.some(({ partition }) => partition === index))
   const { records, older, newer, isFull } = await readAt(client, { ...request, at }, { all, starts })
   const notes = await heldNotes(
     client,

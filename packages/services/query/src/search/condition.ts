@@ -170,7 +170,7 @@ export class ConditionParser {
     if (kind === 'number') return constant(heldNumber(isNegative ? `-${text}` : text))
     if (text === 'null') return constant(null)
     if (text === 'true' || text === 'false') return constant(Number(text === 'true'))
-    const column = FILTER_COLUMNS.find((one) => one === text)
+    const column = FILTER_COLUMNS.find((name) => name === text)
     if (column === undefined)
       throw new FilterError(
         `There is no column ${text}`,

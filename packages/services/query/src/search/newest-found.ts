@@ -28,7 +28,7 @@ export class NewestFound {
   /** Returns the matches, newest first, and the offset of each partition's newest match that was left out. */
   take(): { readonly records: readonly ConsumedRecord[]; readonly leftOut: ReadonlyMap<number, number> } {
     const merged = mergeOrder(
-      Array.from(this.partitions.values(), (one) => one.newestFirst()),
+      Array.from(this.partitions.values(), (matches) => matches.newestFirst()),
       'newest',
     )
     // Stop at the first discarded record, so that older matches are not returned before it.

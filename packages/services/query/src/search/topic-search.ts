@@ -139,7 +139,7 @@ export class TopicSearch {
     await this.forgetDeleted(all)
     const written = await client.admin.partitionOffsets(all, 'latest')
     this.held = transactionNotes(all, written, await client.admin.partitionOffsets(all, 'last-stable'))
-    this.withoutLeader = (partitions ?? known).filter((one) => !all.some(({ partition }) => partition === one))
+    this.withoutLeader = (partitions ?? known).filter((index) => !all.some(({ partition }) => partition === index))
     const added = all.map((range) => {
       const start = Math.max(range.start, this.ends.get(range.partition) ?? 0)
       return { ...range, start, end: Math.max(start, range.end) }

@@ -53,10 +53,10 @@ async function storedBytes(client: Client, topics: readonly TopicPlan[]): Promis
   // Use each partition's largest replica, because followers may lag.
   const largest = new Map<string, number>()
   const nameOf = ({ topic, partition }: TopicPartition): string => `${partition} ${topic}`
-  for (const one of replicas)
-    largest.set(nameOf(one), Math.max(one.remote?.logBytes ?? one.bytes, largest.get(nameOf(one)) ?? 0))
+  for (const replica of replicas)
+    largest.set(nameOf(replica), Math.max(replica.remote?.logBytes ?? replica.bytes, largest.get(nameOf(replica)) ?? 0))
   return (name) => {
     const partitions = new Set(replicas.filter(({ topic }) => topic === name).map(nameOf))
-    return partitions.size === 0 ? null : [...partitions].reduce((sum, one) => sum + (largest.get(one) ?? 0), 0)
+    return partitions.size === 0 ? null : [...partitions].reduce((sum, name) => sum + (largest.get(name) ?? 0), 0)
   }
 }

@@ -80,7 +80,9 @@ async function checkTopic(client: Client, name: string, sql: string): Promise<vo
     )
     throw unknownTopic(name, names, denial)
   }
-  const twin = names.find((one) => one !== name && one.toLowerCase() === name.toLowerCase() && sql.includes(one))
+  const twin = names.find(
+    (other) => other !== name && other.toLowerCase() === name.toLowerCase() && sql.includes(other),
+  )
   if (twin !== undefined)
     throw new MillraceError('REQUEST_REFUSED', `SQL cannot distinguish the topics ${name} and ${twin}.`, {
       fix: 'Use one of them in a statement.',
@@ -155,10 +157,10 @@ function partitionsToRead(
   { bounds, pushdown }: Omit<Limits, 'fromMs'>,
 ): readonly number[] | undefined {
   if (pushdown.partitions === null) return bounds.partitions
-  const named = pushdown.partitions.filter((one) => known.includes(one))
+  const named = pushdown.partitions.filter((partition) => known.includes(partition))
   return bounds.partitions === undefined
     ? named
-    : bounds.partitions.filter((one) => !known.includes(one) || named.includes(one))
+    : bounds.partitions.filter((partition) => !known.includes(partition) || named.includes(partition))
 }
 
 const ADVICE = [

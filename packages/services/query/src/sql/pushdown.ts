@@ -39,8 +39,8 @@ export function planPushdown(sql: string): Pushdown {
   const tokens = tokenize(sql)
   const conditions = extractConditions(tokens)
   const valuesOf = (column: string, operators: string): readonly (readonly Token[])[] =>
-    conditions.flatMap((one) =>
-      one.column === column && operators.split(' ').includes(one.operator) ? [one.value] : [],
+    conditions.flatMap((condition) =>
+      condition.column === column && operators.split(' ').includes(condition.operator) ? [condition.value] : [],
     )
   const wholeOf = (column: string, operators: string): readonly number[] =>
     valuesOf(column, operators).flatMap(([token, ...more]) =>
@@ -62,10 +62,10 @@ export function planPushdown(sql: string): Pushdown {
         : [],
     ),
     partitions: partition === undefined ? null : [partition],
-    startOffset: Math.max(0, ...wholeOf('offset', '= == >='), ...wholeOf('offset', '>').map((one) => one + 1)),
+    startOffset: Math.max(0, ...wholeOf('offset', '= == >='), ...wholeOf('offset', '>').map((offset) => offset + 1)),
     endOffset: Math.min(
       Number.POSITIVE_INFINITY,
-      ...wholeOf('offset', '= == <=').map((one) => one + 1),
+      ...wholeOf('offset', '= == <=').map((offset) => offset + 1),
       ...wholeOf('offset', '<'),
     ),
     fromMs: [...times, ...wholeOf('time', '= == > >=')].find((time) => time >= 0) ?? null,

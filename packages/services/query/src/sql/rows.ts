@@ -93,7 +93,7 @@ export class RowWriter {
   }
 
   private checkRounding(view: RecordView, json: string): void {
-    const name = markedFields(json).find((one) => this.uses.computesWith?.(one))
+    const name = markedFields(json).find((field) => this.uses.computesWith?.(field))
     if (name === undefined) return
     this.isRounding = true
     view.warn(

@@ -93,7 +93,9 @@ it('finds the schema in the payload or a header, and keeps undecodable keys and 
   ])
 
   // 0x1_808001 looks like schema ID 1, followed by three bytes that this schema could decode.
-  const numbers = [5n, 20_000_000n, 0x1_808001n, 1_700_000_000_000n].map((one) => one.toString(16).padStart(16, '0'))
+  const numbers = [5n, 20_000_000n, 0x1_808001n, 1_700_000_000_000n].map((number) =>
+    number.toString(16).padStart(16, '0'),
+  )
   const keys = await decoder.decodeAll(
     [...numbers, unknown.toString('hex')].map((hex) => record(null, Buffer.from(hex, 'hex'))),
   )

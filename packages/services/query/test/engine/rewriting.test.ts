@@ -9,15 +9,15 @@ const warnings: string[] = []
 const db = new DatabaseSync(':memory:')
 const plain = new DatabaseSync(':memory:')
 addFunctions(db, (sentence) => warnings.push(sentence()))
-for (const one of [db, plain])
-  one.exec(`
+for (const database of [db, plain])
+  database.exec(`
     create table t (n integer, key text, value text, "a b" text);
     insert into t values (1, 'b', '{"a":3,"l":[1,2]}', 'x'), (2, 'a', '{"a":1.5,"l":[]}', null), (3, 'b', '{"b":{"c":7}}', 'Y'), (4, null, null, 'y');
     create table topic (offset integer, time text);
     insert into topic values (0, '2026-01-31 12:00:00.000'), (1, '2026-01-31 13:00:00.000'), (2, '2026-01-31 11:00:00.000');
     create table times (n integer, at text);
     insert into times values (1, '2026-01-31T13:00:00+01:00'), (2, '2026-01-31 12:30:00.000'), (3, '2026-01-31T12:00:00Z'), (4, '2026-01-31T11:59:59.999999999Z')`)
-afterAll(() => [db, plain].forEach((one) => one.close()))
+afterAll(() => [db, plain].forEach((database) => database.close()))
 
 function rows(sql: string): readonly Readonly<Record<string, unknown>>[] {
   return db.prepare(rewriteStatement(sql, new Set()).sql).all()
@@ -236,7 +236,7 @@ it('long numbers stay numbers in the parts of a value, and functions for text se
   const [row = {}] = rows(
     `select value->'place', value->'place'->'id', substr(value, 1, 12), instr(value, '"12.50"') from (select '${json}' as value)`,
   )
-  expect(Object.values(row).map((one) => stripMarks(String(one)))).toEqual([
+  expect(Object.values(row).map((cell) => stripMarks(String(cell)))).toEqual([
     position,
     '18446744073709551615',
     '{"total":"12',

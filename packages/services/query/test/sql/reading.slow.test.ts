@@ -115,11 +115,11 @@ describe('what a query reads', () => {
     const tags = { name: 'tags', type: ['null', { type: 'array', items: 'string' }], default: null }
     await using producer = client.producer({ transactionalId: topic, value: item({ name: 'n', type: 'double' }, tags) })
     const changes = Object.entries({ a: { n: 2.25, tags: ['x', 'y'] }, b: null, d: { n: 4 } })
-    await producer.transaction((one) =>
-      one.sendAll(changes.map(([key, value]) => ({ topic, partition: 1, key, value }))),
+    await producer.transaction((transaction) =>
+      transaction.sendAll(changes.map(([key, value]) => ({ topic, partition: 1, key, value }))),
     )
-    const aborted = producer.transaction(async (one) => {
-      await one.sendAll([{ topic, partition: 1, key: 'c', value: null }])
+    const aborted = producer.transaction(async (transaction) => {
+      await transaction.sendAll([{ topic, partition: 1, key: 'c', value: null }])
       throw new Error('cancelled')
     })
     await expect(aborted).rejects.toThrow('cancelled')

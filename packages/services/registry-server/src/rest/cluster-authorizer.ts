@@ -158,8 +158,8 @@ export class ClusterAuthorizer {
 
 function authorizerWith(listed: readonly ListedAcl[], settings: AuthorizerSettings): Authorizer {
   const acls = new AclTable()
-  for (const one of listed) {
-    const acl = toAcl(one)
+  for (const entry of listed) {
+    const acl = toAcl(entry)
     if (acl !== null) acls.add(acl)
   }
   return new StandardAuthorizer(aclsForSubjects(acls), settings)

@@ -68,8 +68,8 @@ export function* compareWith(
   const found: Incompatibility[] = []
   for (const isReader of [true, false]) {
     if (!reads(config.compatibilityLevel, isReader ? 'BACKWARD' : 'FORWARD')) continue
-    for (const one of yield* problemsBetween(read, schema, { schemas, isReader, about }))
-      found.push({ ...one, description: byAge(one.description, isReader) })
+    for (const incompatibility of yield* problemsBetween(read, schema, { schemas, isReader, about }))
+      found.push({ ...incompatibility, description: byAge(incompatibility.description, isReader) })
   }
   return found
 }

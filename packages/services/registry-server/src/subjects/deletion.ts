@@ -120,7 +120,7 @@ function checkReferences({ schemas }: RegistryState, versions: readonly Version[
 function stillNeeded(schemas: SchemaIndex, deleted: readonly Version[]): ReadonlySet<Version> {
   const gone = new Set(deleted)
   const hasReferrer = ({ subject, version }: Version): boolean =>
-    schemas.referrersOf(subject, version).some((one) => !gone.has(one))
+    schemas.referrersOf(subject, version).some((referrer) => !gone.has(referrer))
   // A work list, which grows while the loop iterates over it.
   const needed = new Set(deleted.filter(hasReferrer))
   for (const { schema } of needed)
@@ -142,9 +142,9 @@ function permanentDeletion(state: RegistryState, versions: readonly Version[]): 
     ...[
       ...versions,
       ...broken.map((version) => ({ subject, version })),
-      ...retained.filter((one) => !needed.has(one)),
-    ].flatMap((one) => versionDeletion(state, one)),
-    ...versions.filter((one) => needed.has(one)).map(retainedRecord),
+      ...retained.filter((entry) => !needed.has(entry)),
+    ].flatMap((entry) => versionDeletion(state, entry)),
+    ...versions.filter((entry) => needed.has(entry)).map(retainedRecord),
     ...meaningRecords(state.schemas, versions),
     ...(isLast && state.configs.has(subject) ? settingDeletion(state, 'CONFIG', subject) : []),
     ...(isLast && state.modes.has(subject) ? settingDeletion(state, 'MODE', subject) : []),

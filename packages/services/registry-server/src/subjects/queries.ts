@@ -67,7 +67,7 @@ export function schemaWithId({ schemas, broken }: RegistryState, id: number, sub
     if (schema !== null && schemas.usesOf(schema).some((version) => version.subject === wanted)) return schema
   }
   if (own !== null) return own
-  const record = broken.find((one) => one.id === id && parseSubject(one.subject ?? '').context === context)
+  const record = broken.find((entry) => entry.id === id && parseSubject(entry.subject ?? '').context === context)
   throw record === undefined ? restErrors.noSchema(id) : restErrors.brokenSchema(id, record)
 }
 

@@ -106,7 +106,8 @@ export class SchemaIndex {
    */
   findById(context: string, id: number, subject: string | null = null): StoredSchema | null {
     const all = this.contexts.get(context)?.byId.get(id) ?? NONE
-    const own = all.length < 2 ? all : all.filter((one) => this.usesOf(one).some((use) => use.subject === subject))
+    const own =
+      all.length < 2 ? all : all.filter((candidate) => this.usesOf(candidate).some((use) => use.subject === subject))
     const schemas = own.length > 0 ? own : all
     // Pick the schema that was written last. Use only the offsets of current records, so that compaction cannot change
     // the choice.

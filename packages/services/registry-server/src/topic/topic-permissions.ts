@@ -32,7 +32,7 @@ export async function missingTopicAcls(
     }),
     admin.transactions.describe([transactionalId], LIMITS).then(() => null, findAuthorizationError),
   ])
-  const ofTopic = NEEDED.filter(([operation]) => allowed?.some((one) => one === operation) === false).map(
+  const ofTopic = NEEDED.filter(([operation]) => allowed?.some((granted) => granted === operation) === false).map(
     ([operation, effect]) =>
       new AuthorizationError(effect, { principal, resourceType: 'topic', resourceNames: [topic], operation }),
   )

@@ -106,7 +106,7 @@ function canBeRead(reader: Json, writer: Json): boolean {
   const bytes = Array.from({ length: 3 }, () => source.toBuffer(source.random()))
   try {
     const resolver = target.createResolver(source)
-    for (const one of bytes) target.fromBuffer(one, resolver)
+    for (const encoded of bytes) target.fromBuffer(encoded, resolver)
     return true
   } catch {
     return false

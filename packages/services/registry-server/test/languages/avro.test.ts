@@ -2,7 +2,11 @@ import { describe, expect, test } from 'vitest'
 import { avro } from '../../src/languages/avro/avro.ts'
 
 function parse(schema: unknown, ...references: readonly unknown[]) {
-  const given = references.map((one, at) => ({ name: `${at}`, schema: JSON.stringify(one), references: [] }))
+  const given = references.map((reference, at) => ({
+    name: `${at}`,
+    schema: JSON.stringify(reference),
+    references: [],
+  }))
   return avro.parse(JSON.stringify(schema), given)
 }
 

@@ -67,7 +67,7 @@ function others(draw: Draw, depth: number, keyword: string): object {
 function changed(draw: Draw, part: unknown, depth: number): unknown {
   if (typeof part !== 'object' || part === null)
     return typeof part === 'number' && draw.chance(20) ? draw.between(0, 3) : part
-  if (Array.isArray(part)) return part.map((one) => changed(draw, one, depth))
+  if (Array.isArray(part)) return part.map((item) => changed(draw, item, depth))
   if ('type' in part && draw.chance(10)) return schema(draw, Math.max(0, depth))
   const kept = Object.entries(part).filter(([key]) => key === 'type' || key === 'properties' || draw.chance(93))
   return Object.fromEntries(kept.map(([key, value]) => [key, changed(draw, value, depth - 1)]))
@@ -110,8 +110,8 @@ test("compatible readers accept all of a writer's values, and most incompatible 
     const reader = draw.chance(75) ? (changed(draw, writer, 3) as Schema) : schema(draw, 2)
     const problems = jsonSchema.parse(JSON.stringify(reader), []).problems(jsonSchema.parse(JSON.stringify(writer), []))
     const [isWritten, isRead] = [ajv.compile(writer), ajv.compile(reader)]
-    const values = Array.from({ length: 60 }, () => value(draw, writer)).filter((one) => isWritten(one))
-    const refused = values.find((one) => !isRead(one))
+    const values = Array.from({ length: 60 }, () => value(draw, writer)).filter((sample) => isWritten(sample))
+    const refused = values.find((sample) => !isRead(sample))
     if (problems.length === 0 && refused !== undefined)
       throw new Error(`counts as compatible: ${JSON.stringify({ writer, reader, refused })}`)
     seen[problems.length === 0 ? 'compatible' : refused === undefined ? 'unclear' : 'refused']++

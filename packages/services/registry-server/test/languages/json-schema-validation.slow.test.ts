@@ -38,7 +38,7 @@ class Schemas {
   /** Evolves a schema with one random change. */
   changed(schema: Json, depth: number): Json {
     const { draw } = this
-    const keyword = draw.pick([...COMBINATIONS, 'properties'].filter((one) => one in schema).concat('not'))
+    const keyword = draw.pick([...COMBINATIONS, 'properties'].filter((candidate) => candidate in schema).concat('not'))
     const inner = schema[keyword] as Json | Json[] | undefined
     if (inner === undefined || draw.chance(25)) return this.replaced(schema, depth)
     if (keyword === 'not') return { not: this.changed(inner as Json, depth - 1) }
@@ -140,7 +140,7 @@ test.each([
     if (!isCompatible || before === now) return
     const [isWritten, isRead] = [ajv.compile(JSON.parse(before)), ajv.compile(JSON.parse(now))]
     const values = [...SCALARS, ...Array.from({ length: 300 }, () => value(draw, draw.between(1, 2)))]
-    const refused = values.find((one) => isWritten(one) && !isRead(one))
+    const refused = values.find((sample) => isWritten(sample) && !isRead(sample))
     if (refused !== undefined)
       throw new Error(`${now} counts as a reader of ${before}, but refuses ${JSON.stringify(refused)}`)
   })

@@ -101,7 +101,7 @@ function agrees(
 ): boolean {
   return type.fieldsArray.every(({ name, resolvedType }) => {
     if (written[name] === undefined) return read[name] === undefined
-    const [now, before] = [read[name], written[name]].map((one) => [one].flat().at(-1))
+    const [now, before] = [read[name], written[name]].map((content) => [content].flat().at(-1))
     if (now === undefined) return false
     if (!(resolvedType instanceof protobufjs.Type)) return plain(now) === plain(before)
     return typeof before === 'object' && agrees(resolvedType, now as typeof read, before as typeof written)
@@ -126,7 +126,7 @@ test('a compatible reader finds what was written, and most others do not', async
     const problems = protobuf.parse(reader, []).problems(protobuf.parse(writer, []))
     const [target, source] = [typeOf(reader), typeOf(writer)]
     const failed = Array.from({ length: 30 }, () => value(draw, source, 3)).find(
-      (one) => !isReadable(target, source, one),
+      (sample) => !isReadable(target, source, sample),
     )
     if (problems.length === 0 && failed !== undefined)
       throw new Error(`counts as compatible: ${JSON.stringify({ writer, reader, failed })}`)

@@ -157,7 +157,7 @@ describe('the compiled form', () => {
       '.tags = $1, (confluent.field_meta).tags = $2',
     )
     expect(members).toContain('(confluent.field_meta).tags = "PII"')
-    for (const one of [text, members]) expect(protobuf.parse(one, []).normalized).toBe(compiled.normalized)
+    for (const variant of [text, members]) expect(protobuf.parse(variant, []).normalized).toBe(compiled.normalized)
   })
 
   test('may have only extensions, such as those that others import for their options', () => {

@@ -34,7 +34,7 @@ export function drawnAvro(draw: Draw): DrawnSchema {
       schema: json as object,
     }
   })
-  const root = types.record(3, [...users.map((one) => ({ ...one, json: one.branch })), ...draw.subset([shared], 30)])
+  const root = types.record(3, [...users.map((user) => ({ ...user, json: user.branch })), ...draw.subset([shared], 30)])
   const schema = (draw.chance(10) ? '/* Licence */ ' : '') + JSON.stringify(root.json)
   return { type: 'AVRO', schema, references, fault: null, records: [1, 2, 3].map(() => root.sample(3)) }
 }
@@ -146,7 +146,7 @@ class Types {
 
   private union(depth: number): DrawnType {
     const drawn = Array.from({ length: this.draw.between(1, 4) }, () => this.branch(depth - 1))
-    const branches = [...new Map(drawn.map((one) => [one.branch, one])).values()]
+    const branches = [...new Map(drawn.map((member) => [member.branch, member])).values()]
     const hasNames = new Set(branches.map(({ kind }) => kind)).size < branches.length
     const sample = (left: number): Sample => {
       const chosen = this.draw.pick(branches)

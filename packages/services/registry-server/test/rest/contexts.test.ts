@@ -135,8 +135,8 @@ test('a lagging instance catches up before it returns the schema of another subj
   await writer.register(':.eu:orders', '"int"')
   const open: OpenRegistryLog = async (apply, broken) => {
     const unread: LoggedRecord[] = []
-    const log = await writer.topic.open((one) => void unread.push(one), broken)
-    return Object.assign(log, { current: async () => unread.splice(0).forEach((one) => apply(one)) })
+    const log = await writer.topic.open((logged) => void unread.push(logged), broken)
+    return Object.assign(log, { current: async () => unread.splice(0).forEach((logged) => apply(logged)) })
   }
   await using lagging = await TestRegistry.start(Object.assign(new MemoryTopic(), { open }))
   await lagging.call('GET /subjects')

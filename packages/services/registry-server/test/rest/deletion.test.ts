@@ -109,7 +109,7 @@ describe('a type that a schema uses', () => {
     expect(await registry.call('GET /subjects/a/versions?deleted=true')).toStrictEqual([2])
     registry.topic.compact()
     await using other = await TestRegistry.start(registry.topic)
-    for (const one of [registry, other]) expect(await one.call(resolved)).toStrictEqual(before)
+    for (const instance of [registry, other]) expect(await instance.call(resolved)).toStrictEqual(before)
     expect(await other.call('GET /subjects/a/versions/1?deleted=true')).toMatchObject({ id: 1, deleted: true })
     await registry.call('DELETE /subjects/c?permanent=true')
     expect(await other.call('GET /subjects/a/versions/1?deleted=true')).toBe('404 40402')

@@ -38,7 +38,7 @@ test('an alias belongs to the subject of its own context', async () => {
     await registry.call(`POST /subjects/${subject}/versions`, { schema: '"string"' })
   await registry.call('PUT /config/:.x:old', { alias: 'orders' })
   const schemas = await registry.call('GET /schemas?subjectPrefix=:*:&aliases=true')
-  expect((schemas as readonly object[]).map((one) => ({ aliases: null, ...one }))).toMatchObject([
+  expect((schemas as readonly object[]).map((entry) => ({ aliases: null, ...entry }))).toMatchObject([
     { subject: ':.x:orders', aliases: [':.x:old'] },
     { subject: 'orders', aliases: null },
   ])

@@ -107,7 +107,7 @@ test('an id keeps its meaning until it is deleted permanently, and a known schem
       for (const request of sent) await registry.call(...request)
       const all = await listed()
       const referenceGeneration = await Promise.all(
-        all.map(async (one) => [one.id, await meaningOf(registry, one)] as const),
+        all.map(async (entry) => [entry.id, await meaningOf(registry, entry)] as const),
       )
       const now = new Map(referenceGeneration)
       const mayRemove = sent.some(([request]) => /permanent=true|^PUT \/mode/.test(request))

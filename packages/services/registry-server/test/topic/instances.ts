@@ -141,7 +141,7 @@ export class Instances {
     const previewed = previewIn(state.records)
     const preview: Preview = (records, offset) => (this.draw.chance(10) ? null : previewed(records, offset))
     const open = topicLog({ client, clock: process, timeoutMs: TIMEOUT_MS })
-    return { client, log: await open((one) => state.records.push(one), broken, restarted, preview), state }
+    return { client, log: await open((logged) => state.records.push(logged), broken, restarted, preview), state }
   }
 
   private finalStates(count: number): Promise<readonly State[]> {

@@ -133,7 +133,7 @@ async function readLedger(context: ClientContext, client: Client): Promise<void>
     client.admin.groups.offsets(names.real(COPIERS)),
   )
   const copiedUpTo = allPartitions(TRANSFERS_TOPIC).map(
-    ({ partition }) => offsets.find((one) => one.partition === partition)?.offset ?? -1,
+    ({ partition }) => offsets.find((entry) => entry.partition === partition)?.offset ?? -1,
   )
   Object.assign(ledger, { finalLogs: logs, copiedUpTo })
 }

@@ -72,5 +72,5 @@ async function writeBatch(context: ClientContext, producer: Producer, batch: Bat
 /** A batch has failed only if the client is certain that none of its records was written. */
 export function toOutcome(error: unknown): Operation['outcome'] {
   const errors = error instanceof SendAllError ? error.outcomes : [error]
-  return errors.every((one) => (one as Partial<SendError>).maybeWritten === false) ? 'fail' : 'info'
+  return errors.every((outcome) => (outcome as Partial<SendError>).maybeWritten === false) ? 'fail' : 'info'
 }

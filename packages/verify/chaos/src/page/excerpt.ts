@@ -72,10 +72,10 @@ function findNearby(history: readonly Operation[], violations: ChaosReport['viol
 function nearest(near: readonly Operation[], own: readonly Operation[], max: number): readonly Operation[] {
   const times = own.flatMap(operationTimes)
   const partitions = new Set(own.map(logName))
-  const distance = (one: Operation): number =>
-    Math.min(...operationTimes(one).flatMap((time) => times.map((other) => Math.abs(time - other))))
+  const distance = (candidate: Operation): number =>
+    Math.min(...operationTimes(candidate).flatMap((time) => times.map((other) => Math.abs(time - other))))
   const ranked = near
-    .filter((one) => !own.includes(one))
+    .filter((candidate) => !own.includes(candidate))
     .map((one) => ({ one, rank: distance(one) + (partitions.has(logName(one)) ? 0 : 10 * S) }))
     .sort((a, b) => a.rank - b.rank)
   const chosen = [...own, ...ranked.slice(0, Math.max(0, max - own.length)).map(({ one }) => one)]

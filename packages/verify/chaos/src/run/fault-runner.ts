@@ -138,7 +138,7 @@ export class FaultRunner {
     const { environment } = this.deps
     // Concurrent network faults share the network state.
     const apply = (but?: PlannedFault['network']): Promise<void> =>
-      environment.links(mergeStates(this.networks.filter((one) => one !== but)))
+      environment.links(mergeStates(this.networks.filter((state) => state !== but)))
     try {
       await apply()
       await this.wait(forMs)
@@ -154,9 +154,9 @@ export class FaultRunner {
   /** Marks all active faults if the cluster has lost its majority. Called whenever a node or link goes down. */
   private noteMajority(): void {
     const nodes = this.deps.environment.nodes.map(({ id }) => id)
-    const down = new Set([...this.active].flatMap((one) => one.down))
+    const down = new Set([...this.active].flatMap((running) => running.down))
     if (hasMajority(nodes, down, mergeStates(this.networks).cut)) return
-    for (const one of this.active) one.majority = false
+    for (const running of this.active) running.majority = false
   }
 
   private node(id: number): ChaosNode {

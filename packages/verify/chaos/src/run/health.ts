@@ -54,7 +54,7 @@ export class Health implements AsyncDisposable {
     if (brokers.length < this.brokers) return `${brokers.length} of ${this.brokers} brokers are running`
     const topics = await admin.listTopics({ timeoutMs: CALL_MS })
     for (const { name, partitions } of topics.filter(
-      (one) => one.name.startsWith(this.prefix) || one.name.startsWith('__'),
+      (topic) => topic.name.startsWith(this.prefix) || topic.name.startsWith('__'),
     ))
       for (const [partition, { leader, replicas, isr }] of partitions.entries()) {
         if (leader < 0) return `partition ${partition} of topic ${name} has no leader`

@@ -67,10 +67,10 @@ function cutOneWay(nodes: readonly number[], draw: Draw): readonly Link[] {
 
 function isolate(some: readonly number[], nodes: readonly number[]): readonly Link[] {
   const others = nodes.filter((node) => !some.includes(node))
-  return some.flatMap((one) =>
+  return some.flatMap((node) =>
     others.flatMap((other) => [
-      { from: one, to: other },
-      { from: other, to: one },
+      { from: node, to: other },
+      { from: other, to: node },
     ]),
   )
 }

@@ -97,8 +97,8 @@ class ChaosRun {
       random: new SeededRandom(`damage ${seed}`),
     })
     this.progressTimer = setInterval(() => this.reportProgress(), 1_000)
-    for (const one of [signal, this.workload.denied])
-      one?.addEventListener('abort', () => this.ending.abort(), { once: true })
+    for (const source of [signal, this.workload.denied])
+      source?.addEventListener('abort', () => this.ending.abort(), { once: true })
     if (signal?.aborted === true) this.ending.abort()
   }
 
@@ -182,7 +182,7 @@ class ChaosRun {
     await environment.links({})
     const stopped = environment.nodes.filter(({ running }) => !running)
     const starts = await Promise.allSettled(stopped.map((node) => node.start()))
-    const failures = starts.flatMap((one) => (one.status === 'rejected' ? [String(one.reason)] : []))
+    const failures = starts.flatMap((result) => (result.status === 'rejected' ? [String(result.reason)] : []))
     const missing = failures[0] ?? (await this.health.waitUntilHealthy(late))
     return missing === null ? [] : [violation('not-whole', `${RECOVERED} the cluster has not recovered: ${missing}`)]
   }

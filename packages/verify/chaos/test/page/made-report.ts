@@ -20,7 +20,7 @@ export function madeReport({ seed, seconds, operationsPerSecond, loses }: MadeRe
   const faults = madeFaults(draw, seconds * 0.9 * S)
   const history = madeHistory(draw, { seconds: seconds * 0.95, rate: operationsPerSecond, faults, loses })
   const succeeded = ({ startedUs, endedUs }: FaultRecord): number =>
-    history.filter((one) => one.outcome === 'ok' && one.endedUs > startedUs && one.endedUs < endedUs).length
+    history.filter((entry) => entry.outcome === 'ok' && entry.endedUs > startedUs && entry.endedUs < endedUs).length
   return {
     seed,
     environment: 'namespaces',

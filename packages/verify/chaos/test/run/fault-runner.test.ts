@@ -5,7 +5,7 @@ import type { PlannedFault } from '../../src/run/schedule.ts'
 import type { ChaosNode, Environment, FaultKind } from '../../src/types.ts'
 
 /** A fake environment that records the calls made to it. */
-class NotingMachines implements Environment {
+class RecordingMachines implements Environment {
   readonly name = 'processes'
   readonly bootstrap = []
   readonly done: string[] = []
@@ -86,7 +86,7 @@ describe('a fault', () => {
     [fault('clock-jump', [1], { byMs: -7 }), ['clock 1 -7', 'clock 1 7']],
     [fault('slow-links', [], { network: { delayMs: 5 } }), ['links {"delayMs":5}', 'links {}']],
   ])('begins and ends: %j', async (planned, done) => {
-    const machines = new NotingMachines()
+    const machines = new RecordingMachines()
     const { runner, problems } = runnerOf(machines)
     await runner.run({ faults: [planned], lengthMs: 30 })
     expect(machines.done).toEqual(done)
@@ -96,7 +96,7 @@ describe('a fault', () => {
   })
 
   test('ends at once when the run ends, and nothing new begins', async () => {
-    const machines = new NotingMachines()
+    const machines = new RecordingMachines()
     const ending = new AbortController()
     const { runner } = runnerOf(machines, ending.signal)
     const running = runner.run({
@@ -110,7 +110,7 @@ describe('a fault', () => {
   })
 
   test('that cannot be caused ends all the same, and is reported', async () => {
-    const machines = new NotingMachines()
+    const machines = new RecordingMachines()
     machines.failing = 'wipe 2'
     const { runner, problems } = runnerOf(machines)
     await runner.run({ faults: [fault('wiped-node', [2])], lengthMs: 0 })
@@ -119,7 +119,7 @@ describe('a fault', () => {
   })
 
   test('of the network shares its state with others that are active', async () => {
-    const machines = new NotingMachines()
+    const machines = new RecordingMachines()
     const { runner } = runnerOf(machines)
     const cut = [
       { from: 1, to: 2 },
@@ -137,7 +137,7 @@ describe('a fault', () => {
   })
 
   test('leaves no majority if an overlapping fault takes down a second of three nodes', async () => {
-    const { runner } = runnerOf(new NotingMachines())
+    const { runner } = runnerOf(new RecordingMachines())
     const faults = [
       fault('pause', [1], { forMs: 150 }),
       fault('kill', [2], { fromMs: 50 }),

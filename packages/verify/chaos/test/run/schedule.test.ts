@@ -26,11 +26,11 @@ function mixesOf(seed: number, { minutes = 60, nodes = [1, 2, 3], kinds = FAULTS
 
 /** All pairs of faults that are active at the same time. */
 function overlapping(faults: readonly PlannedFault[]): readonly (readonly [PlannedFault, PlannedFault])[] {
-  return faults.flatMap((one, at) =>
+  return faults.flatMap((earlier, at) =>
     faults
       .slice(at + 1)
-      .filter(({ fromMs }) => fromMs < one.fromMs + one.forMs)
-      .map((other) => [one, other] as const),
+      .filter(({ fromMs }) => fromMs < earlier.fromMs + earlier.forMs)
+      .map((other) => [earlier, other] as const),
   )
 }
 
@@ -102,7 +102,7 @@ describe('the schedule of faults', () => {
     const nodes = Array.from({ length: count }, (_, at) => at + 1)
     for (const mixes of SEEDS.map((seed) => mixesOf(seed, { nodes }))) {
       const harmed = mixes.map(({ faults }) =>
-        faults.filter(({ kind }) => HARMFUL.includes(kind)).flatMap((one) => one.nodes),
+        faults.filter(({ kind }) => HARMFUL.includes(kind)).flatMap((fault) => fault.nodes),
       )
       expect(Math.max(...harmed.map(({ length }) => length))).toBe(1)
       const needing = harmed.map((some, at) => some.length > 0 || (harmed[at - 1]?.length ?? 0) > 0)

@@ -9,7 +9,7 @@ const WINDOW_BYTES = 256 * 1024
 /** The largest chunk that a socket delivers. */
 const CHUNK_BYTES = 64 * 1024
 /** One in this many chunks is split, or merged with the next. */
-const ONE_IN_IS_CUT = 8
+const SPLIT_ONE_IN = 8
 const ONE_IN_IS_JOINED = 2
 /** The rest of a split chunk arrives within this time. */
 const CUT_US = 300
@@ -232,7 +232,7 @@ export class Pipe {
     const { random } = this.deps.link
     this.join(packet)
     const { bytes } = packet
-    const cut = bytes.length > 1 && random.below(ONE_IN_IS_CUT) === 0 ? this.cutAt(bytes.length) : bytes.length
+    const cut = bytes.length > 1 && random.below(SPLIT_ONE_IN) === 0 ? this.cutAt(bytes.length) : bytes.length
     const size = Math.min(cut, CHUNK_BYTES)
     if (size === bytes.length) return this.takeWhole(packet)
     packet.bytes = bytes.subarray(size)

@@ -66,7 +66,7 @@ export class MetadataChecks {
         this.partitions.set(partitionIdKey({ topicId: topic.id, partition }), index, null)
     }
     const partitions = changes.partitions.map(
-      (one) => this.image.partition(one.topicId, one.partition) as PartitionImage,
+      (changed) => this.image.partition(changed.topicId, changed.partition) as PartitionImage,
     )
     this.changes.push({ index, partitions, deleted, brokers: changes.brokers })
     this.takeBrokers(index, changes)

@@ -22,8 +22,8 @@ export class MoveChecks implements PartitionObserver {
 
   decided(): void {
     for (const { partitions } of this.image.topics.values())
-      for (const one of partitions) {
-        const { topicId, topic, partition, replicas } = one
+      for (const current of partitions) {
+        const { topicId, topic, partition, replicas } = current
         const before = this.replicas.get(`${topicId}-${partition}`) ?? []
         const closed = replicas.find((id) => !before.includes(id) && this.cordoned.has(id))
         assertInvariant(
@@ -32,7 +32,7 @@ export class MoveChecks implements PartitionObserver {
           () => `cordoned broker ${closed} got ${topic}-${partition}`,
         )
         this.replicas.set(`${topicId}-${partition}`, replicas)
-        if (!isReassigning(one)) this.settledAt.set(targetText({ topic, partition, to: replicas }), this.now)
+        if (!isReassigning(current)) this.settledAt.set(targetText({ topic, partition, to: replicas }), this.now)
       }
     for (const id of this.image.brokers.keys())
       if (isCordoned(this.image, id)) this.cordoned.add(id)

@@ -364,8 +364,8 @@ export class RaftChecks {
       )
     }
     const written = this.written.get(index) ?? []
-    const { entry } = written.find((one) => one.term === term) as Written
-    for (const one of written) one.entry = null
+    const { entry } = written.find((version) => version.term === term) as Written
+    for (const version of written) version.entry = null
     const { kind, payload } = entry as Entry
     this.host.entryCommitted(index, kind, payload)
   }

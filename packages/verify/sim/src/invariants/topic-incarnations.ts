@@ -45,7 +45,8 @@ export class TopicIncarnations {
   }
 
   private configured({ resourceName, name, value }: RecordValue<'config'>): void {
-    const incarnation = name === MARK ? this.incarnations.findLast((one) => one.name === resourceName) : undefined
+    const incarnation =
+      name === MARK ? this.incarnations.findLast((candidate) => candidate.name === resourceName) : undefined
     if (incarnation !== undefined && value !== null) incarnation.mark = value
   }
 

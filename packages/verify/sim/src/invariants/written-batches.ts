@@ -8,7 +8,7 @@ export class WrittenBatches {
   private readonly batches = new Map<number, { readonly epoch: number; readonly crc: number }[]>()
 
   has(base: number, crc: number | undefined): boolean {
-    return this.batches.get(base)?.some((one) => one.crc === crc) === true
+    return this.batches.get(base)?.some((batch) => batch.crc === crc) === true
   }
 
   /** Checks the batches that a replica has written since the last check, and returns their number. */
@@ -41,7 +41,7 @@ export class WrittenBatches {
   ): void {
     const known = this.batches.get(base)
     if (known === undefined) return void this.batches.set(base, [{ epoch, crc }])
-    const other = known.find((one) => one.epoch === epoch)
+    const other = known.find((batch) => batch.epoch === epoch)
     if (other === undefined) known.push({ epoch, crc })
     else
       assertInvariant(

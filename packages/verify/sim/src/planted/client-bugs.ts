@@ -53,4 +53,4 @@ export const CLIENT_BUGS: readonly PlantedBug[] = [
     '    cursor.queue.trim()\n',
     '    while (cursor.queue.hasOpenRecords) cursor.queue.done(cursor.queue.takeEntry())\n',
   ]),
-].map((one) => rare('real-clients', one))
+].map((planted) => rare('real-clients', planted))

@@ -21,7 +21,7 @@ export const CONSUMER_BUGS: readonly PlantedBug[] = [
       'wanted.filter(isDue)',
       'wanted.filter(() => false)',
     ]),
-  ].map((one) => rare('consumers', one)),
+  ].map((planted) => rare('consumers', planted)),
   rare(
     ['consumers', 'concurrency:20,orderBy:key'],
     bug('a close leaves out records that others have overtaken', [

@@ -36,7 +36,7 @@ const DIVIDED_DECISION_BUGS: readonly PlantedBug[] = [
     'new Set(record.except)',
     'new Set<number>()',
   ]),
-].map((one) => rare('divided-decisions', one))
+].map((planted) => rare('divided-decisions', planted))
 
 /** Bugs in the metadata formats before and after an upgrade is finalized. */
 const FINALIZATION_BUGS: readonly PlantedBug[] = [
@@ -50,7 +50,7 @@ const FINALIZATION_BUGS: readonly PlantedBug[] = [
     'copy.assign(this, new TopicTable(this.topicTable))',
     'copy.assign(this, new TopicTable(this.topicTable))\n    copy.finalizedLevel = null',
   ]),
-].map((one) => rare('finalization', one))
+].map((planted) => rare('finalization', planted))
 
 /** Bugs in the decisions of the controller. */
 export const CONTROLLER_BUGS: readonly PlantedBug[] = [

@@ -46,7 +46,8 @@ export function locate({ file, find, replace }: Patch, sources: Sources): Edit {
   const matches = bestMatches(tokenize(find), file, sources)
   const [match] = matches
   if (match === undefined) throw new Error(`neither ${file} nor its package has code like: ${find}`)
-  if (matches.length > 1) throw new Error(`${matches.map((one) => one.file).join(' and ')} match equally: ${find}`)
+  if (matches.length > 1)
+    throw new Error(`${matches.map((candidate) => candidate.file).join(' and ')} match equally: ${find}`)
   const source = sources.read(match.file)
   const { start } = match.tokens[0] as Token
   const last = match.tokens.at(-1) as Token
@@ -106,7 +107,8 @@ function pairNames(pattern: readonly Token[], tokens: readonly Token[]): Map<str
 function rename(replacement: string, { names }: Match, source: string): string {
   return tokenize(replacement).reduceRight((text, token) => {
     const { key, start } = token
-    const current = names.get(key) ?? (key.startsWith('this.') ? tokenize(source).find((one) => one.key === key) : null)
+    const current =
+      names.get(key) ?? (key.startsWith('this.') ? tokenize(source).find((other) => other.key === key) : null)
     return text.slice(0, start) + (current ?? token).text + text.slice(start + token.text.length)
   }, replacement)
 }

@@ -96,4 +96,4 @@ export const MIGRATION_BUGS: readonly PlantedBug[] = [
     'deps.clock.wallMs() - deps.local.writtenMs',
     '0',
   ]),
-].map((one) => rare('migration', { ...one, name: `migration: ${one.name}` }))
+].map((planted) => rare('migration', { ...planted, name: `migration: ${planted.name}` }))

@@ -22,4 +22,4 @@ export const MOVE_BUGS: readonly PlantedBug[] = [
     'ended.length === entries.length ? null',
     'ended.length === marked.length ? null',
   ]),
-].map((one) => rare('operators', one))
+].map((planted) => rare('operators', planted))

@@ -36,7 +36,7 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
       [MACHINE, 'this.logStart = logStart', ''],
       [DISPATCHER, 'this.machine.advanceLogStart(start)', ''],
     ),
-  ].map((one) => rare('queues', one)),
+  ].map((planted) => rare('queues', planted)),
   rare(
     ['queues', 'transactional)'],
     bug('a share group delivers aborted records', [SLICES, 'hasRecords && !isAborted', 'hasRecords']),

@@ -51,7 +51,7 @@ export const RESTORE_BUGS: readonly PlantedBug[] = [
       '(replica.copied.committedEnd ?? -1) >= log.endOffset',
       'true',
     ]),
-  ].map((one) => rare('restores', one)),
+  ].map((planted) => rare('restores', planted)),
   ...[
     bug('a sweep removes the manifest of a kept point', [
       PROTECTION,
@@ -59,5 +59,5 @@ export const RESTORE_BUGS: readonly PlantedBug[] = [
       '[]',
     ]),
     bug('a deleted topic is purged although a point has it', [PROTECTION, 'this.purgeable.has(topicId)', 'true']),
-  ].map((one) => rare(['restores', '"isMistake":true'], one)),
+  ].map((planted) => rare(['restores', '"isMistake":true'], planted)),
 ]

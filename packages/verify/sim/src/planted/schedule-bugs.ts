@@ -59,4 +59,4 @@ export const SCHEDULE_BUGS: readonly PlantedBug[] = [
     'scheduled.partition ?? (key === null',
     '(key === null',
   ]),
-].map((one) => rare('schedules', one))
+].map((planted) => rare('schedules', planted))

@@ -33,7 +33,7 @@ export interface SearchOptions {
 }
 
 /** The number of seeds between calls of `progress`. */
-const WORD_SEEDS = 50
+const PROGRESS_SEEDS = 50
 
 /**
  * Searches for every bug with the same sequence of seeds. Once all searches have started, idle processes join the
@@ -81,7 +81,7 @@ class Search {
     const { name, edits, scenario } = search.bug
     const next = (): number | null => {
       const seed = search.take()
-      if (seed !== null && search.seeds > 1 && search.seeds % WORD_SEEDS === 1)
+      if (seed !== null && search.seeds > 1 && search.seeds % PROGRESS_SEEDS === 1)
         this.options.progress(name, search.seeds - 1)
       return seed
     }

@@ -97,7 +97,7 @@ export class SeedSearch {
 
   private nextSeed(): number {
     if (this.known !== null && this.seeds === 0) return this.known
-    const seed = seedAfter(this.given.findLast((one) => one !== this.known) ?? this.range.first - 1, this.bug)
+    const seed = seedAfter(this.given.findLast((earlier) => earlier !== this.known) ?? this.range.first - 1, this.bug)
     return seed === this.known ? seedAfter(seed, this.bug) : seed
   }
 }

@@ -17,7 +17,7 @@ const LARGE_APPEND_BUGS: readonly PlantedBug[] = [
     '    this.extents.length = 0\n    this.syncedEnd = end\n',
     '    this.syncedEnd = end\n',
   ]),
-].map((one) => rare('large-appends', one))
+].map((planted) => rare('large-appends', planted))
 
 export const STORAGE_BUGS: readonly PlantedBug[] = [
   bug('a small file counts as named before its folder is synced', [

@@ -71,7 +71,7 @@ export const TIERED_BUGS: readonly PlantedBug[] = [
       'this.bytes -= file.bytes',
       'this.bytes -= file.bytes; return',
     ]),
-  ].map((one) => rare('tiered', one)),
+  ].map((planted) => rare('tiered', planted)),
   rare(
     'clocks',
     bug('a broker trusts the clocks at startup', [

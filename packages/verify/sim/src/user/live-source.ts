@@ -21,7 +21,7 @@ export async function migrateLiveSource(
   const scenario = new LiveSourceScenario(migration, brokers)
   if (behavior === 'copy outgrows its retention') return scenario.outgrowRetention()
   if (behavior === 'tombstones expire') return scenario.expireTombstones()
-  const has = (one: SourceBehavior): boolean => behavior === one || draw.chance(30)
+  const has = (candidate: SourceBehavior): boolean => behavior === candidate || draw.chance(30)
   const isThrottled = has('reads are throttled')
   await migration.create({ name: migration.source, configs: migration.isCompacted ? COMPACTED : SHORT_SEGMENTS })
   if (draw.chance(40)) await cluster.healed

@@ -34,7 +34,7 @@ export async function moveMember(migration: Migration): Promise<void> {
     const read = reader[Symbol.asyncIterator]().next()
     await Promise.race([read.catch(() => undefined), mover.sleep(LOOKED_MS / 2)])
     await reader.close()
-    return (await client.admin.groups.list()).some((one) => one.groupId === group && one.protocolType !== '')
+    return (await client.admin.groups.list()).some((listed) => listed.groupId === group && listed.protocolType !== '')
   })
   await migration.retry('the group has an offset of its own', () =>
     client.admin.groups.alterOffsets(group, [{ topic: migration.copy, partition: 1 - PARTITION, offset: 0 }]),

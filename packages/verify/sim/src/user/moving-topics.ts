@@ -81,7 +81,7 @@ async function beginSecond(migration: Migration): Promise<void> {
 
 async function finish(migration: Migration, trap: Hazard): Promise<void> {
   const { draw, cluster } = migration
-  const has = (one: Hazard): boolean => trap === one || draw.chance(20)
+  const has = (hazard: Hazard): boolean => trap === hazard || draw.chance(20)
   if (draw.chance(50)) {
     await cluster.healed
     await migration.compareViews()

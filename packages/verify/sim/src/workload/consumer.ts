@@ -189,26 +189,27 @@ export class Consumer implements Role {
   }
 
   private handleResponse(polling: InFlightFetch, response: FetchResponse, counts: 'all' | 'news'): void {
-    for (const one of polling.asked) {
-      const { topic, partition } = one.cursor.view
-      const answer = findPartitionResponse(one, polling.version, response)
+    for (const requested of polling.asked) {
+      const { topic, partition } = requested.cursor.view
+      const answer = findPartitionResponse(requested, polling.version, response)
       if (answer === undefined && counts === 'all')
         throw new Violation('wire-format', `the Fetch response does not contain ${topic}-${partition}`)
       // The position may have been changed, or the partition removed, since the request was sent.
-      if (!this.cursors.includes(one.cursor) || one.cursor.offset !== one.from) continue
-      if (answer === undefined) one.cursor.atEnd = polling.session?.highWatermarkOf(topic, partition) === one.from
-      else this.handlePartition(polling, one, answer)
+      if (!this.cursors.includes(requested.cursor) || requested.cursor.offset !== requested.from) continue
+      if (answer === undefined)
+        requested.cursor.atEnd = polling.session?.highWatermarkOf(topic, partition) === requested.from
+      else this.handlePartition(polling, requested, answer)
     }
   }
 
-  private handlePartition(polling: InFlightFetch, one: RequestedPartition, answer: PartitionResponse): void {
-    const { cursor, from } = one
+  private handlePartition(polling: InFlightFetch, requested: RequestedPartition, answer: PartitionResponse): void {
+    const { cursor, from } = requested
     const { errorCode } = answer
     if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) {
       const { topic, partition } = cursor.view
       const { broker, invokedUs } = polling
       this.client.context.denied?.({ kind: 'out-of-range', topic, partition, offset: from, broker, invokedUs })
-      this.record(polling, one, answer, [])
+      this.record(polling, requested, answer, [])
       return cursor.moveTo('earliest')
     }
     if (errorCode !== ErrorCode.NONE) return this.retryLater([cursor])
@@ -220,7 +221,7 @@ export class Consumer implements Role {
         'useless-fetch',
         `a fetch from offset ${from} of ${cursor.view.topic}-${cursor.view.partition} returned only earlier records`,
       )
-    this.record(polling, one, answer, [...fetched.values])
+    this.record(polling, requested, answer, [...fetched.values])
     cursor.offset = fetched.next
     cursor.batchEpoch = fetched.leaderEpoch
     cursor.moved = false

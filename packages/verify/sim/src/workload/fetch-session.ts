@@ -97,14 +97,14 @@ export class ClientFetchSession {
   }
 
   private changedTopics({ topics }: FetchRequest, before: ReadonlyMap<string, SessionPartition>): RequestedTopic[] {
-    const hasChanged = ({ topic, topicId }: RequestedTopic, one: RequestedPartition): boolean => {
-      const known = before.get(nameOf(topic, one.partition))
+    const hasChanged = ({ topic, topicId }: RequestedTopic, wanted: RequestedPartition): boolean => {
+      const known = before.get(nameOf(topic, wanted.partition))
       if (known === undefined || (this.byId && known.topicId !== topicId)) return true
       const { fetchOffset, currentLeaderEpoch } = known.partition
-      return fetchOffset !== one.fetchOffset || currentLeaderEpoch !== one.currentLeaderEpoch
+      return fetchOffset !== wanted.fetchOffset || currentLeaderEpoch !== wanted.currentLeaderEpoch
     }
     return topics
-      .map((topic) => ({ ...topic, partitions: topic.partitions.filter((one) => hasChanged(topic, one)) }))
+      .map((topic) => ({ ...topic, partitions: topic.partitions.filter((wanted) => hasChanged(topic, wanted)) }))
       .filter(({ partitions }) => partitions.length > 0)
   }
 
@@ -147,8 +147,8 @@ export class ClientFetchSession {
 
   private find(topic: string, topicId: Uuid, partition: number): SessionPartition | null {
     if (!this.byId) return this.requested.get(nameOf(topic, partition)) ?? null
-    for (const one of this.requested.values())
-      if (one.topicId === topicId && one.partition.partition === partition) return one
+    for (const entry of this.requested.values())
+      if (entry.topicId === topicId && entry.partition.partition === partition) return entry
     return null
   }
 }

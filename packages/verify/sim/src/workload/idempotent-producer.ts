@@ -264,7 +264,7 @@ export class IdempotentProducer implements Role {
     if (!lane.broken) this.resetSequences()
     lane.broken = true
     const ends = [batch, ...lane.queue.filter((other) => other !== batch && other.waiting)]
-    for (const one of ends) this.finish(one, one.possibleWrites === 0 ? 'fail' : 'info')
+    for (const abandoned of ends) this.finish(abandoned, abandoned.possibleWrites === 0 ? 'fail' : 'info')
   }
 
   private finish(batch: SequencedBatch, outcome: Operation['outcome']): void {

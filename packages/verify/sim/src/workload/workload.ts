@@ -39,7 +39,7 @@ const CONNECTIONS_OF_A_CLIENT = 100_000
 const POLL_INTERVAL_US = 20_000
 
 /** Operations that are added to the history when they end. All others are added when they start. */
-const KEPT_AT_THE_END: ReadonlySet<OperationKind> = new Set(['poll', 'lookup', 'committed', 'claim', 'expelled'])
+const RECORDED_ON_COMPLETION: ReadonlySet<OperationKind> = new Set(['poll', 'lookup', 'committed', 'claim', 'expelled'])
 
 interface WorkingRole extends Role {
   readonly busy: boolean
@@ -213,7 +213,7 @@ class SimWorkload implements Workload, WorkloadContext {
   }
 
   ended(operation: Operation): void {
-    if (KEPT_AT_THE_END.has(operation.kind)) this.history.push(operation)
+    if (RECORDED_ON_COMPLETION.has(operation.kind)) this.history.push(operation)
     if (operation.outcome === 'ok') this.progress++
     this.onOperationEnded?.(operation)
     const { client, kind, outcome, topic, partition, values } = operation

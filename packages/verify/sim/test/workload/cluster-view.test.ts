@@ -41,7 +41,7 @@ describe('the metadata of a client', () => {
       { topicId: 'new', leaderId: 3, leaderEpoch: 0 },
     ]
     expect(leadersAfter(updates)).toEqual([2, 3])
-    expect(leadersAfter(updates.map((one) => ({ ...one, topicId: 'old' })))).toEqual([2, 2])
+    expect(leadersAfter(updates.map((update) => ({ ...update, topicId: 'old' })))).toEqual([2, 2])
   })
 
   it('contains the leader, also if version 0 returns an error because a replica is offline', () => {

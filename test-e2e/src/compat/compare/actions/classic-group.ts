@@ -63,7 +63,7 @@ const sync = waitingAction(
       protocolType: 'consumer',
       protocolName: chosen.protocol === 'present' ? fixture.protocol : chosen.protocol,
       assignments: isLeader
-        ? fixture.joined.map((one) => ({ memberId: one, assignment: assignmentFor(fixture, one) }))
+        ? fixture.joined.map((joinedId) => ({ memberId: joinedId, assignment: assignmentFor(fixture, joinedId) }))
         : [],
     }
     return whileWaiting(member, fixture.ask(SyncGroupApi, 5, request, lane(fixture, member)))
@@ -82,8 +82,8 @@ const heartbeat = action({ slot: SLOT, generation: GENERATION, id: IDENTITY }, (
 
 const leave = action({ slot: SLOT, id: IDENTITY, version: [5, 5, 2] }, async (fixture, { slot, id, version }) => {
   const member = fixture.members[slot] as ClassicMember
-  const others = fixture.members.filter((one) => one !== member && one.id !== '')
-  if (others.length > 1 && !others.some((one) => one.id === fixture.leader))
+  const others = fixture.members.filter((other) => other !== member && other.id !== '')
+  if (others.length > 1 && !others.some((other) => other.id === fixture.leader))
     return 'chance would choose the next leader'
   const leaving = memberId(member, id)
   const members = [{ memberId: leaving, groupInstanceId: member.instance, reason: null }]
@@ -131,10 +131,10 @@ function learn(fixture: Fixture, member: ClassicMember, answer: Joined): void {
   member.generation = answer.generationId
   fixture.leader = answer.leader
   fixture.protocol = answer.protocolName ?? ''
-  if (answer.members.length > 0) fixture.joined = answer.members.map((one) => one.memberId)
+  if (answer.members.length > 0) fixture.joined = answer.members.map((entry) => entry.memberId)
 }
 
 /** Returns a dummy assignment. The coordinator does not parse it. */
 function assignmentFor(fixture: Fixture, id: string): Uint8Array {
-  return Buffer.from(`for:${fixture.members.find((one) => one.id === id)?.slot ?? 'another'}`)
+  return Buffer.from(`for:${fixture.members.find((member) => member.id === id)?.slot ?? 'another'}`)
 }

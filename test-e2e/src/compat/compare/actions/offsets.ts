@@ -67,7 +67,7 @@ const commit = action(
       retentionTimeMs: -1,
       topics: topicsOf(fixture, topics, id).map((topic) => ({
         ...topic,
-        partitions: partitions.split(',').map((one) => ({ partitionIndex: Number(one), ...committed })),
+        partitions: partitions.split(',').map((index) => ({ partitionIndex: Number(index), ...committed })),
       })),
     })
   },
@@ -85,7 +85,7 @@ const fetch = action(
   (fixture, { who, slot, version, topics, id, stable }) => {
     const member = committerOf(fixture, who, slot)
     const asked =
-      topics === 'all' ? null : topicsOf(fixture, topics, id).map((one) => ({ ...one, partitionIndexes: [0, 1] }))
+      topics === 'all' ? null : topicsOf(fixture, topics, id).map((entry) => ({ ...entry, partitionIndexes: [0, 1] }))
     const [memberId, memberEpoch] = who === 'nobody' || version < 9 ? [null, -1] : [member.memberId, member.generation]
     const { group: groupId } = fixture
     const requireStable = version >= 7 && stable
@@ -105,7 +105,7 @@ const remove = action({ topics: NAMED, partitions: ['0', '0,1', '5'] }, (fixture
     groupId: fixture.group,
     topics: topicsOf(fixture, topics, 'present').map(({ name }) => ({
       name,
-      partitions: partitions.split(',').map((one) => ({ partitionIndex: Number(one) })),
+      partitions: partitions.split(',').map((index) => ({ partitionIndex: Number(index) })),
     })),
   }),
 )

@@ -33,7 +33,7 @@ function identityOf({ producerId, producerEpoch }: Producer) {
 
 function learn({ producers }: Fixture, answer: { errorCode: number; producerId: number; producerEpoch: number }): void {
   const { errorCode, producerId, producerEpoch } = answer
-  const isKnown = producers.some((one) => one.producerId === producerId && one.producerEpoch === producerEpoch)
+  const isKnown = producers.some((known) => known.producerId === producerId && known.producerEpoch === producerEpoch)
   if (errorCode === 0 && producerId >= 0 && !isKnown)
     producers.push({ producerId, producerEpoch, sequences: new Map() })
 }

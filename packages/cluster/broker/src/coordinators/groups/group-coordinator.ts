@@ -169,7 +169,7 @@ export class GroupCoordinator implements Groups {
     for (const { machine } of this.runtime.shards()) {
       if (machine === null) return ErrorCode.COORDINATOR_LOAD_IN_PROGRESS
       const { responses } = machine.handle({ kind: 'listGroups', states, types, reply }, this.time.nowMs())
-      for (const one of responses) one.reply(one.response)
+      for (const pending of responses) pending.reply(pending.response)
     }
     return listed
   }
@@ -248,7 +248,7 @@ export class GroupCoordinator implements Groups {
 
   private removeOffsets(shard: LoadedShard, missing: readonly MissingPartitions[]): void {
     const deleted = getOrInsert(this.deleted, shard, () => new Map<string, MissingPartitions>())
-    for (const one of missing) deleted.set(`${one.topic}/${one.topicId ?? ''}`, one)
+    for (const entry of missing) deleted.set(`${entry.topic}/${entry.topicId ?? ''}`, entry)
     // A loading shard ignores this call. The removal is scheduled again once it has loaded.
     shard.schedule((machine) => {
       // Skip topics that have since been undeleted, because their offsets may have been restored.

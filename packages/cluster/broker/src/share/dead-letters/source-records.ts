@@ -33,7 +33,12 @@ export function readSourceRecords(
   done: (result: SourceRecords | ErrorCode) => void,
 ): void {
   const found = (endOffset: number, records: readonly BatchRecord[]): void =>
-    done({ replica, firstOffset: offset, endOffset, byOffset: new Map(records.map((one) => [one.offset, one])) })
+    done({
+      replica,
+      firstOffset: offset,
+      endOffset,
+      byOffset: new Map(records.map((record) => [record.offset, record])),
+    })
   const { error, offset: logStart } = replica.earliestOffset(-1)
   if (error !== ErrorCode.NONE) return done(error)
   if (offset < logStart) return found(logStart, [])

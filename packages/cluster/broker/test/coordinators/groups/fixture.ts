@@ -307,7 +307,7 @@ export class GroupFixture implements GroupCoordinatorHost {
   partition(change: Partial<PartitionImage>): void {
     const topic = this.image.topicByName(OFFSETS_TOPIC)
     if (topic === null) throw new Error('the topic is missing')
-    const partitions = topic.partitions.map((one) => ({ ...one, ...change }))
+    const partitions = topic.partitions.map((current) => ({ ...current, ...change }))
     this.image.topics.set(topic.id, { ...topic, partitions })
   }
 }

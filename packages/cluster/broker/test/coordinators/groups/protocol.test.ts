@@ -112,7 +112,7 @@ function oneMember(client: TestClient): string {
 }
 
 /** Starts a new leader epoch on the same broker, so that the state is loaded from the log. */
-function loadAnew({ coordinator, replica, world }: Setup): void {
+function reloadFromLog({ coordinator, replica, world }: Setup): void {
   replica.leaderEpoch++
   coordinator.replicaChanged(replica)
   world.time.pass(50)
@@ -155,7 +155,7 @@ describe("a classic group over Kafka's protocol", () => {
     const { client, coordinator } = parts
     const member = oneMember(client)
     client.ask(OffsetCommitApi, 9, commit(member, 1, 42))
-    loadAnew(parts)
+    reloadFromLog(parts)
     expect(committed(client)).toBe(42)
     expect(client.ask(HeartbeatApi, 4, heartbeat(member, 1)).errorCode).toBe(0)
     expect(client.ask(SyncGroupApi, 5, sync(member, 1))).toMatchObject({ assignment: text(`for ${member}`) })
@@ -174,7 +174,7 @@ describe("a classic group over Kafka's protocol", () => {
         failed: (error) => expect.unreachable(String(error)),
       })
     world.time.pass(10)
-    loadAnew(parts)
+    reloadFromLog(parts)
     const { topics } = client.ask(OffsetFetchApi, 7, { groupId: 'g', topics: null, groups: [], requireStable: false })
     expect(topics).toMatchObject([{ name: 't', partitions: [{ partitionIndex: 3, committedOffset: 5 }] }])
     expect(world.log.lines).toContainEqual(
@@ -225,9 +225,9 @@ describe("a classic group over Kafka's protocol", () => {
     const { connect, world, replica } = setup({ 'group.initial.rebalance.delay.ms': '1000' })
     const protocols = [{ name: 'range', metadata: new Uint8Array(2000) }]
     const members = Array.from({ length: 1000 }, () => connect())
-    for (const one of members) one.send(JoinGroupApi, 3, join('', { protocols }))
+    for (const client of members) client.send(JoinGroupApi, 3, join('', { protocols }))
     world.time.pass(3000)
-    const joined = members.map((one) => one.receive()[0]?.value as { memberId: string; leader: string })
+    const joined = members.map((client) => client.receive()[0]?.value as { memberId: string; leader: string })
     const at = joined.findIndex(({ memberId, leader }) => memberId === leader)
     const ids = joined.map(({ memberId }) => memberId)
     expect(members[at]?.ask(SyncGroupApi, 3, sync(ids[at] ?? '', 1, ids)).errorCode).toBe(0)
@@ -262,7 +262,7 @@ describe("a consumer group (KIP-848) over Kafka's protocol", () => {
       ErrorCode.STALE_MEMBER_EPOCH,
     )
     const owned = joined.assignment?.topicPartitions ?? null
-    loadAnew(parts)
+    reloadFromLog(parts)
     expect(committed(client)).toBe(7)
     const next = client.ask(ConsumerGroupHeartbeatApi, 1, beat('m1', epoch, { topicPartitions: owned }))
     expect(next).toMatchObject({ errorCode: 0, memberEpoch: epoch })
@@ -289,7 +289,7 @@ describe("a consumer group (KIP-848) over Kafka's protocol", () => {
     const id = 'AAECAwQFBgcICQoLDA0ODw'
     broker.image.topics.delete(old.id)
     broker.image.topics.set(id, { ...old, id })
-    loadAnew(parts)
+    reloadFromLog(parts)
     expect(committed(client)).toBe(-1)
   })
 

@@ -43,8 +43,8 @@ describe('the topics that groups see', () => {
   test('do not change when leaders, replicas or racks change', () => {
     const { image, topic, topics, follow, touched } = view()
     const { version } = topics
-    const partitions = topic.partitions.map((one) => ({
-      ...one,
+    const partitions = topic.partitions.map((current) => ({
+      ...current,
       leader: 2,
       isr: [2],
       leaderEpoch: 9,

@@ -91,7 +91,7 @@ test('the state topic is not requested while a broker of an older release is reg
     brokerId: 9,
     incarnationId: cluster.named(1, 't').topicId,
     rack: null,
-    endpoints: controller.image.brokers.get(1)?.endpoints.map((one) => ({ ...one, host: 'b9' })) ?? [],
+    endpoints: controller.image.brokers.get(1)?.endpoints.map((endpoint) => ({ ...endpoint, host: 'b9' })) ?? [],
     directories: [cluster.named(1, 't').topicId],
     offlineDirectories: [],
     flushMode: 'pagecache',

@@ -323,7 +323,7 @@ export class ClassicProtocolMember implements Membership {
       protocols:
         typeof assignor === 'string'
           ? [{ name: assignor, metadata }]
-          : assignor.map((one) => ({ name: one.name, metadata: one.metadata?.(this.topics) ?? metadata })),
+          : assignor.map((custom) => ({ name: custom.name, metadata: custom.metadata?.(this.topics) ?? metadata })),
       reason: this.reason,
     }
     const { coordinators, joinCoordinators, signal } = this.deps

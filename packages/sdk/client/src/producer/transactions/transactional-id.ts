@@ -278,16 +278,20 @@ export class TransactionalId implements ProducerIds {
       v3AndBelowTransactionalId: this.transactionalId,
       v3AndBelowProducerId: this.producer.producerId,
       v3AndBelowProducerEpoch: this.producer.producerEpoch,
-      v3AndBelowTopics: byTopic(missing).map(([name, own]) => ({ name, partitions: own.map((one) => one.partition) })),
+      v3AndBelowTopics: byTopic(missing).map(([name, own]) => ({
+        name,
+        partitions: own.map((entry) => entry.partition),
+      })),
     }
     await this.sendToCoordinator(async (connection) => {
       const { resultsByTopicV3AndBelow: topics } = await connection.send(AddPartitionsApi, request)
       const errors = topics.flatMap(({ name, resultsByPartition }) =>
-        resultsByPartition.map((one) => ({ ...one, name, errorCode: one.partitionErrorCode })),
+        resultsByPartition.map((result) => ({ ...result, name, errorCode: result.partitionErrorCode })),
       )
       // OPERATION_NOT_ATTEMPTED only means that another partition failed, so report that partition's error.
       const failed = errors.filter(({ errorCode }) => errorCode !== ErrorCode.OPERATION_NOT_ATTEMPTED)
-      for (const one of failed) checkResponse(one, `${this.name}: topic ${one.name} partition ${one.partitionIndex}`)
+      for (const result of failed)
+        checkResponse(result, `${this.name}: topic ${result.name} partition ${result.partitionIndex}`)
     })
     for (const one of missing) this.added.add(partitionKey(one))
   }

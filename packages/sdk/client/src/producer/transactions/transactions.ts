@@ -182,7 +182,9 @@ export class Transactions<K, V> {
     this.checkIntact(transaction)
     this.deps.id.state.moveTo('flushing')
     const offsets = [...transaction.consumers].map((consumer) => consumer.offsets())
-    const committing = offsets.filter((one) => one.offsets.length > 0).map((one) => this.deps.id.commitOffsets(one))
+    const committing = offsets
+      .filter((source) => source.offsets.length > 0)
+      .map((source) => this.deps.id.commitOffsets(source))
     await Promise.all([this.deps.flush(), ...committing])
     return result
   }
@@ -249,7 +251,7 @@ function isTransient(error: unknown): boolean {
 
 /** Whether the error is only a consequence of an earlier error in the transaction, which then decides about a retry. */
 function isConsequence(error: unknown): boolean {
-  return recordErrors(error).every((one) => errorCode(one) === ErrorCode.TRANSACTION_ABORTABLE)
+  return recordErrors(error).every((cause) => errorCode(cause) === ErrorCode.TRANSACTION_ABORTABLE)
 }
 
 /** Awaits the promise, but rejects immediately when the signal is aborted. */

@@ -43,19 +43,19 @@ describe('the cooperative assignor', () => {
           for (let at = 0; at <= joins; at++) members.push(member(`m${made++}`, topics))
           // Two generations suffice: the first revokes partitions, and the second assigns them.
           for (let generation = 0; generation < 2; generation++) {
-            members = members.map((one) => member(one.memberId, one.topics, before, generation + 1))
+            members = members.map((peer) => member(peer.memberId, peer.topics, before, generation + 1))
             const after = assign(members, partitionsOf)
             for (const [memberId, own] of after)
               for (const { topic, partition } of own) {
-                const owner = members.find((one) =>
-                  one.owned.some((had) => had.topic === topic && had.partition === partition),
+                const owner = members.find((peer) =>
+                  peer.owned.some((had) => had.topic === topic && had.partition === partition),
                 )
                 expect(owner?.memberId ?? memberId).toBe(memberId)
-                expect(members.find((one) => one.memberId === memberId)?.topics).toContain(topic)
+                expect(members.find((peer) => peer.memberId === memberId)?.topics).toContain(topic)
               }
             before = after
           }
-          const read = TOPICS.filter((topic) => members.some((one) => one.topics.includes(topic)))
+          const read = TOPICS.filter((topic) => members.some((peer) => peer.topics.includes(topic)))
           const all = read.flatMap((topic) => partitionsOf(topic).map((at) => `${topic}/${at}`))
           expect(names(before)).toEqual(all.toSorted())
         }
@@ -72,7 +72,7 @@ describe('the cooperative assignor', () => {
     // The new member gets no partitions until their current owners have revoked them.
     expect(sizes(given)).toEqual([3, 3, 0])
     const last = assign(
-      members.map((one) => member(one.memberId, ['a'], given, 2)),
+      members.map((peer) => member(peer.memberId, ['a'], given, 2)),
       partitionsOf,
     )
     expect(sizes(last)).toEqual([3, 3, 3])
@@ -94,7 +94,7 @@ describe('the cooperative assignor', () => {
     const given = assign(members, partitionsOf)
     expect(names(given)).toEqual(['b/0', 'b/1'])
     const last = assign(
-      members.map((one) => member(one.memberId, one.topics, given, 2)),
+      members.map((peer) => member(peer.memberId, peer.topics, given, 2)),
       partitionsOf,
     )
     expect(names(last)).toEqual(['a/0', 'a/1', 'b/0', 'b/1'])

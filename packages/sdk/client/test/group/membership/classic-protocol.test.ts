@@ -227,7 +227,7 @@ describe('the leader of a classic group', () => {
       const running = consumer.run(() => undefined)
       await expect.poll(() => group.assigned.size).toBe(2)
       const given = (id: string): number[] =>
-        decodeAssignment(group.assigned.get(id) as Uint8Array).partitions.map((one) => one.partition)
+        decodeAssignment(group.assigned.get(id) as Uint8Array).partitions.map((assigned) => assigned.partition)
       // The member keeps the partition that it claims for a while, because the broker's metadata may be stale.
       expect(given('other')).toEqual([partition])
       expect(given('only')).toEqual([0, 1])

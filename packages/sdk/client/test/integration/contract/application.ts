@@ -96,7 +96,7 @@ export class Application {
       )
     const latest = this.mode === 'Queue' ? (await this.client.admin.offsets(this.name, partition)).latest : 0
     const offsets = await (this.mode === 'Queue' ? shareGroups : groups).offsets(this.name)
-    const found = offsets.find((one) => one.partition === partition)
+    const found = offsets.find((entry) => entry.partition === partition)
     if (found === undefined) return 0
     // Treat a lag of 0 as fully committed, because in Apache Kafka a share group's start offset can trail the finished
     // records.

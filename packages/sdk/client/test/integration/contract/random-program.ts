@@ -231,7 +231,7 @@ export class RandomProgram {
     if (event === 'close') void instance.close()
     if (event === 'rebalance') this.wantedMembers++
     if (event === 'disconnect') for (const socket of this.sockets) socket.destroy()
-    if (consumer === null || !consumer.assignment.some((one) => one.partition === partition)) return
+    if (consumer === null || !consumer.assignment.some((owned) => owned.partition === partition)) return
     if (event === 'pause') {
       consumer.pause({ topic, partition })
       paused.add(partition)
@@ -256,7 +256,7 @@ export class RandomProgram {
     if (isTransactional)
       await until('every record is in the output', async () => {
         const output = await application.output()
-        counts = records.map((_, value) => output.filter((one) => one === value).length)
+        counts = records.map((_, value) => output.filter((copied) => copied === value).length)
         return records.every(({ isValid }, value) => !isValid || counts[value] !== 0)
       })
     const mayRepeat = isTransactional

@@ -22,7 +22,7 @@ test('the table in the reference has the modes, events and cells that are tested
 for (const [event = '', ...texts] of table)
   describe(`${event}:`, () => {
     for (const [column, mode] of MODES.entries()) {
-      const text = texts.slice(0, column + 1).findLast((one) => one !== 'Same') ?? ''
+      const text = texts.slice(0, column + 1).findLast((cell) => cell !== 'Same') ?? ''
       test.concurrent(`${mode}: ${text}`, async () => {
         const { observe, cells } = ROWS[event] as Row
         const application = new Application(client, mode, newName())

@@ -75,7 +75,7 @@ function producerOf(cluster: FakeCluster): Producer {
 const newProducer = (cluster: FakeCluster): Producer => cluster.client().producer({ transactionalId: 'x', lingerMs: 0 })
 const refusal = (errorCode: number) => ({ throttleTimeMs: 0, errorCode, producerId: -1, producerEpoch: -1 })
 const requests = <Q>(cluster: FakeCluster, api: { readonly name: string }): Q[] =>
-  cluster.seen.filter((one) => one.api === api.name).map(({ request }) => request as Q)
+  cluster.seen.filter((entry) => entry.api === api.name).map(({ request }) => request as Q)
 const epochs = (cluster: FakeCluster): number[] =>
   cluster.partition('t', 0).batches.map((batch) => producerEpoch(batch, 0))
 const ends = (cluster: FakeCluster): string[] =>
@@ -97,10 +97,15 @@ describe('a transaction', () => {
       for (const value of ['a', 'b']) await producer.transaction((tx) => tx.send({ topic: 't', value }))
       expect(epochs(cluster)).toEqual([0, 1])
       expect(cluster.partition('t', 0).batches.every((batch) => isTransactional(batch, 0))).toBe(true)
-      expect(requests<ProduceRequest>(cluster, ProduceApi).map((one) => one.transactionalId)).toEqual(['x', 'x'])
+      expect(requests<ProduceRequest>(cluster, ProduceApi).map((request) => request.transactionalId)).toEqual([
+        'x',
+        'x',
+      ])
       expect(ends(cluster)).toEqual(['commit 0', 'commit 1'])
       expect(cluster.count(AddPartitionsToTxnApi)).toBe(version === 2 ? 0 : 2)
-      const requested = requests<InitProducerIdRequest>(cluster, InitProducerIdApi).map((one) => one.producerEpoch)
+      const requested = requests<InitProducerIdRequest>(cluster, InitProducerIdApi).map(
+        (request) => request.producerEpoch,
+      )
       expect(requested).toEqual(version === 2 ? [-1] : [-1, 0])
     }
   })

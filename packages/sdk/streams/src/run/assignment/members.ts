@@ -57,12 +57,13 @@ export class Members {
 
   /** Returns the cost of assigning a task to a member. Only the group leader calls this. */
   costOf(part: WorkPart, data: string, all: readonly string[]): number {
-    const members = all.map((one) => this.decode(one))
+    const members = all.map((encoded) => this.decode(encoded))
     const task = taskName(part)
     const last = this.ownerOf(task) ?? this.moving.get(task)
     // A restarted worker counts as a new member, because it may now run a different version.
     const isHere = members.some(
-      (one) => one.directory === last?.directory && one.address === last.address && one.start === last.start,
+      (member) =>
+        member.directory === last?.directory && member.address === last.address && member.start === last.start,
     )
     const owner = isHere ? last : undefined
     return costOfMove(task, this.decode(data), { members, owner, standbys: this.options.standbys })

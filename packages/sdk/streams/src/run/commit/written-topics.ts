@@ -131,7 +131,7 @@ export class WrittenTopics {
     if (isUnstorable && !this.checksState) return (this.checksState = true)
     // If the cluster does not respond now, the next attempt waits for it.
     if (await this.read().catch(() => true)) return true
-    return error instanceof RefusedCommit && error.refused().filter((one) => this.learn(one)).length > 0
+    return error instanceof RefusedCommit && error.refused().filter((rejected) => this.learn(rejected)).length > 0
   }
 
   /** Infers a topic limit from a rejected record. Returns whether the limit is new. */
@@ -169,7 +169,7 @@ function endsTransaction(outcome: unknown): boolean {
 }
 
 export function parseLimits(configs: readonly Pick<ConfigEntry, 'name' | 'value'>[]): TopicLimits {
-  const text = (name: string): string | null => configs.find((one) => one.name === name)?.value ?? null
+  const text = (name: string): string | null => configs.find((entry) => entry.name === name)?.value ?? null
   const min = (...names: string[]): number => Math.min(...names.map((name) => Number(text(name) ?? Infinity)))
   // Before Kafka 3.6, a single setting limited both past and future timestamps.
   const limitMs = (name: string): number =>

@@ -33,14 +33,14 @@ export async function* readMerged(
   for (const partitions of Map.groupBy(backlogs, ({ assignment }) => assignment.topic).values()) {
     if (signal.aborted) return
     const prefetchBytes = Math.ceil(PREFETCH_BYTES / partitions.length)
-    const consumers = partitions.map((one) =>
-      client.consumer({ assign: [one.assignment], until: 'end', prefetchBytes }),
+    const consumers = partitions.map((backlog) =>
+      client.consumer({ assign: [backlog.assignment], until: 'end', prefetchBytes }),
     )
     const close = (): void => consumers.forEach((consumer) => consumer.close())
     signal.addEventListener('abort', close)
     try {
-      const cursors = partitions.map((one, at) => ({
-        batches: readBacklog(consumers[at] as Consumer, one, signal),
+      const cursors = partitions.map((backlog, at) => ({
+        batches: readBacklog(consumers[at] as Consumer, backlog, signal),
         records: [],
         at: 0,
       }))

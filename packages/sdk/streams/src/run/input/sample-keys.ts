@@ -20,7 +20,7 @@ export async function readSampleKeys(deps: SampleKeysDeps): Promise<ReadonlyMap<
     const source = tableSource(subTopology, name)
     if (source === undefined || !isJson(source.key)) continue
     const { topic } = source
-    if (!progress.offsets.some((one) => one.topic === topic && one.offset > 0)) continue
+    if (!progress.offsets.some((position) => position.topic === topic && position.offset > 0)) continue
     for await (const { key } of client.consumer({ assign: [{ topic, partition }], until: 'end', signal })) {
       const sample = key && orNothing(() => source.key.decode(key, { topic, part: 'key' })).value
       if (sample === null) continue

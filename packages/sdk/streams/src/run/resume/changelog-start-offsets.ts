@@ -54,7 +54,7 @@ export function committedStartOffsets(
 ): CommittedStartOffsets {
   const ids = storeIds(subTopology)
   const commits = committed
-    .map((one) => ({ ...readCommitMetadata(one), topic: one.topic }))
+    .map((offset) => ({ ...readCommitMetadata(offset), topic: offset.topic }))
     .toSorted((a, b) => (b.at ?? 0) - (a.at ?? 0))
   const found: Record<string, number> = {}
   const added: string[] = []
@@ -96,14 +96,14 @@ function decidingCommit(
   )
   const has = ({ startOffsets = {} }: TopicCommit): boolean => id in startOffsets
   // Without a version, the commit of a topic that is no longer read may belong to an earlier step with this name.
-  const found = commits.find((one) => has(one) && (one.version !== undefined || feeding.has(one.topic)))
+  const found = commits.find((commit) => has(commit) && (commit.version !== undefined || feeding.has(commit.topic)))
   const own = subTopology.sources.map(({ topic }) => topic)
   if (found !== undefined || !commits.some(({ topic }) => own.includes(topic))) return found
   // Earlier versions of this library wrote start offsets only with the first topic of the sub-topology, which the application may no longer read.
   const topics = commits.some(({ topic }) => feeding.has(topic))
     ? feeding
     : new Set([subTopologyName(subTopology), ...own])
-  return commits.find((one) => one.startOffsets !== undefined && (has(one) || topics.has(one.topic)))
+  return commits.find((commit) => commit.startOffsets !== undefined && (has(commit) || topics.has(commit.topic)))
 }
 
 /**

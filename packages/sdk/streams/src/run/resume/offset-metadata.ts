@@ -102,7 +102,7 @@ export function wasSetManually(committed: NewOffset): boolean {
 export function findLastActiveVersion(all: readonly NewOffset[], topics: readonly string[]): number {
   const committed = all.filter(({ topic }) => topics.includes(topic))
   if (committed.length === 0 || committed.some(wasSetManually)) return Infinity
-  return committed.reduce((last, one) => Math.max(last, readCommitMetadata(one).version ?? 0), 0)
+  return committed.reduce((last, commit) => Math.max(last, readCommitMetadata(commit).version ?? 0), 0)
 }
 
 /** Delta-encodes timestamps that are close together: the first one, and then the name, the watermark and the idle start of each channel. */

@@ -72,13 +72,13 @@ export function committedState(
   committed: readonly NewOffset[],
   since: History['since'] = {},
 ): Pick<Progress, 'times' | 'committed' | 'committedAt' | 'schemas'> & CommittedStartOffsets {
-  const here = committed.filter((one) => one.partition === partition)
-  const own = here.filter((one) => readsTopic(subTopology, one.topic))
-  const ats = own.flatMap((one) => readCommitMetadata(one).at ?? [])
+  const here = committed.filter((commit) => commit.partition === partition)
+  const own = here.filter((commit) => readsTopic(subTopology, commit.topic))
+  const ats = own.flatMap((commit) => readCommitMetadata(commit).at ?? [])
   return {
     ...committedStartOffsets(subTopology, here, since),
-    times: Object.fromEntries(own.flatMap((one) => timesOfSources(subTopology, one))),
-    schemas: Object.fromEntries(own.map((one) => [one.topic, readCommitMetadata(one).schema])),
+    times: Object.fromEntries(own.flatMap((commit) => timesOfSources(subTopology, commit))),
+    schemas: Object.fromEntries(own.map((commit) => [commit.topic, readCommitMetadata(commit).schema])),
     committedAt: ats.length === 0 ? null : Math.max(...ats),
     committed: own.length > 0 ? (own.every(wasSetManually) ? 'set' : 'own') : committed.length > 0 ? 'others' : 'none',
   }

@@ -22,7 +22,8 @@ export async function readResumeFacts(client: Client, task: Known): Promise<Resu
   const fed = reachedChangelogs({ ...task, lineage }, inputs)
   const others = [...new Set([...ownTopics(task), ...fed])].filter((topic) => !logs.has(topic))
   const ids = new Map(Array.from(logs, ([topic, { topicId }]) => [topic, topicId]))
-  if (others.length > 0) for (const one of await client.admin.describeTopics(others)) ids.set(one.name, one.topicId)
+  if (others.length > 0)
+    for (const metadata of await client.admin.describeTopics(others)) ids.set(metadata.name, metadata.topicId)
 
   const own = task.committed.filter(({ topic, partition }) => partition === task.partition && inputs.includes(topic))
   if (own.length < inputs.length)

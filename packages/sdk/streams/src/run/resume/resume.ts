@@ -78,7 +78,9 @@ export function decideResumption(facts: ResumeFacts): Resumption {
   const starts = inputs.map((input) => ({ ...input, ...findStart(facts, input, local) }))
   for (const { topic, isUnchecked } of starts) if (isUnchecked) checkPartitionCount(facts, topic, inputs)
   const recalled = starts.flatMap((start) => (start.isLost ? (recallCommit(facts, start) ?? []) : []))
-  const kept = committed.filter((one) => one.partition !== partition || !recalled.some((to) => to.topic === one.topic))
+  const kept = committed.filter(
+    (commit) => commit.partition !== partition || !recalled.some((to) => to.topic === commit.topic),
+  )
   const found = {
     ...committedState(subTopology, partition, [...kept, ...recalled], since),
     committed: committedState(subTopology, partition, committed).committed,
@@ -128,7 +130,9 @@ function firstChangelog({ topology }: TaskScope, { stores: [first] }: NodeDescri
 
 function describeInput(facts: ResumeFacts, topic: string): Input | undefined {
   const log = facts.logs.get(topic)
-  const commit = facts.committed.find((one) => one.topic === topic && one.partition === facts.partition)
+  const commit = facts.committed.find(
+    (candidate) => candidate.topic === topic && candidate.partition === facts.partition,
+  )
   const steps = facts.lineage.fedBy([topic])
   const own = steps.filter(({ name }) => facts.subTopology.steps.some((step) => step.name === name))
   const copy = facts.processed.get(topic)
@@ -147,7 +151,7 @@ function localOffsets(facts: ResumeFacts, inputs: readonly Input[]): StatePositi
   // This task may have run before even if only other tasks have commits. The exception is a task whose stateful steps
   // were all added later, since their changelogs may hold another step's state.
   const mayHaveRun =
-    facts.committed.every((one) => one.partition !== partition) ||
+    facts.committed.every((commit) => commit.partition !== partition) ||
     Object.keys(position.changelogs).length > 0 ||
     subTopology.steps.some(({ name, stores }) => stores.length > 0 && since[name] === undefined)
   if (!mayHaveRun || inputs.some(({ commit }) => commit !== undefined)) return position.offsets
@@ -220,7 +224,7 @@ function recallCommit(facts: ResumeFacts, start: Input & { readonly offset: numb
   const states = Object.values(position.topicIds)
   if (position.topicIds[topic] === topicId)
     bounds.push({ topic, partition, offset: position.offsets[topic] ?? 0, states, version: 0 })
-  for (const bound of bounds.filter((one) => offset < one.offset).toSorted((a, b) => b.offset - a.offset)) {
+  for (const bound of bounds.filter((candidate) => offset < candidate.offset).toSorted((a, b) => b.offset - a.offset)) {
     const counting = facts.lineage
       .countingFrom(topic)
       .filter((step) => hasReached(facts, bound.states, step) && (since[step.name] ?? 0) <= bound.version)
@@ -254,10 +258,10 @@ function checkRepartitions({ topology, lineage, committed }: ResumeFacts, topic:
     wasSetManually(commit) || readWatermarks(commit).some(([, times]) => '' in times)
   const replayed = timedFrom(topic)
   const kept = topicsReadBy(lineage.downstream([topic]))
-    .filter((one) => one !== topic && timedFrom(one).some((name) => replayed.includes(name)))
-    .filter((one) => committed.some((commit) => commit.topic === one && isUsed(commit)))
+    .filter((repartition) => repartition !== topic && timedFrom(repartition).some((name) => replayed.includes(name)))
+    .filter((repartition) => committed.some((commit) => commit.topic === repartition && isUsed(commit)))
   if (kept.length === 0) return
-  const names = formatList(replayed.filter((name) => kept.some((one) => timedFrom(one).includes(name))))
+  const names = formatList(replayed.filter((name) => kept.some((repartition) => timedFrom(repartition).includes(name))))
   refuse(
     `The offsets of topic ${topic} were reset, but the replayed records would be late for ${names}, because of the watermark of ${formatList(kept)}.`,
     `Rename each step that gives its name to ${formatList(kept)}. Also rename ${names} again, and add the old names of stateful steps to dropState. Or undo the reset.`,
@@ -308,7 +312,7 @@ function isMigrated(facts: ResumeFacts, { topicId, commit }: Input): boolean {
  * a failover, offsets and changelogs end at different points in time.
  */
 function checkMigration(facts: ResumeFacts, { topic, commit, isLost, last }: Input): void {
-  const mirror = ownTopics(facts).find((one) => facts.origins.get(one)?.isPromoted === false)
+  const mirror = ownTopics(facts).find((name) => facts.origins.get(name)?.isPromoted === false)
   if (mirror !== undefined)
     throw new MillraceError('REQUEST_REFUSED', `The task waits until the mirror topic ${mirror} is promoted.`, {
       retriable: true,

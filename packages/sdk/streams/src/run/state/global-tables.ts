@@ -281,7 +281,9 @@ const REPLACED: ReadonlySet<number> = new Set([
  * Whether the error means that a topic was deleted or recreated. The tables keep their values until it exists again.
  */
 function isReplaced(error: unknown): boolean {
-  return [error, (error as Error).cause].some((one) => one instanceof KafkaError && REPLACED.has(one.code))
+  return [error, (error as Error).cause].some(
+    (candidate) => candidate instanceof KafkaError && REPLACED.has(candidate.code),
+  )
 }
 
 /** Each worker needs its own copy. Workers on one machine take the first unused directory. */

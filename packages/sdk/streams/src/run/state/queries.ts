@@ -200,7 +200,7 @@ function movedAway(store: string, address: string): MillraceError {
 
 /** Returns the source that determines how a store's keys are partitioned. */
 function findSource({ nodes }: SubTopology, store: string): SourceNode {
-  let node = nodes.find((one) => storesOf(one).some(({ name }) => name === store))
+  let node = nodes.find((candidate) => storesOf(candidate).some(({ name }) => name === store))
   while (node !== undefined && node.kind !== 'source') {
     // For a foreign-key join, follow the second input. The first has the responses, which are routed to the second
     // input's partitions.

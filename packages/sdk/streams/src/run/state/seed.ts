@@ -46,7 +46,7 @@ export async function seedTables(context: SeedContext): Promise<StoreStartOffset
       }))
       const sent =
         records.length === 0 ? [] : await outputs.commit({ records: [], changes: [records], offsets: unchanged })
-      end = Math.max(end, ...sent.filter((one) => one.topic === topic).map(({ offset }) => offset + 1))
+      end = Math.max(end, ...sent.filter((record) => record.topic === topic).map(({ offset }) => offset + 1))
     }
     changelogs[store.name] = end
   }

@@ -174,7 +174,9 @@ export class Snapshots {
     const names = await this.manifests()
     const kept = await Promise.all(names.slice(0, KEPT).map((name) => this.manifest(name)))
     if (kept.includes(null)) return
-    const used = new Set(kept.flatMap((one) => (one?.files ?? []).map(({ hash }) => `${directory}/files/${hash}`)))
+    const used = new Set(
+      kept.flatMap((manifest) => (manifest?.files ?? []).map(({ hash }) => `${directory}/files/${hash}`)),
+    )
     this.signal.throwIfAborted()
     await storage.delete(names.slice(KEPT))
     await storage.delete([...stored].filter((name) => !used.has(name)))

@@ -74,7 +74,7 @@ export class Standby {
       }),
       // Stop at the committed offsets, so that a table is not ahead of its task if the task moves here.
       offsets: new Map(
-        committed.filter((one) => one.partition === partition).map(({ topic, offset }) => [topic, offset]),
+        committed.filter((commit) => commit.partition === partition).map(({ topic, offset }) => [topic, offset]),
       ),
       isTransactional: settings.guarantee === 'exactlyOnce',
       signal: this.ending.signal,

@@ -54,7 +54,7 @@ export function deadLetter(
       timestamp,
       headers: [...details(message.slice(0, maxLength)), ...missing],
     })),
-  ].find((one) => rejectionReason(limits, one, now) === null)
+  ].find((candidate) => rejectionReason(limits, candidate, now) === null)
   if (record !== undefined) return { record, isChanged: true }
   throw new MillraceError('CONFIG_INVALID', `The dead letter topic ${topic} accepts no records: this one ${problem}.`, {
     fix: 'Change that setting of the topic.',

@@ -178,7 +178,8 @@ export class TaskRunner {
     const commit: Outputs['commit'] = async ({ records, changes, offsets }) => {
       await watch.verify(CHECKED_MS)
       this.dropping.signal.throwIfAborted()
-      const copies = states === null ? [] : offsets.map((one) => ({ ...one, states: states.get(one.topic) ?? [] }))
+      const copies =
+        states === null ? [] : offsets.map((offset) => ({ ...offset, states: states.get(offset.topic) ?? [] }))
       const last = copies.map((copy) => processedRecord(topology.name, copy, world.wallMs()))
       return outputs.commit({ records, changes: [...changes, last], offsets, check })
     }
@@ -293,8 +294,10 @@ function isTransient(error: Error & { readonly maybeCommitted?: boolean }): bool
   if (isRetriable(error) || error.maybeCommitted === true) return true
   if (error instanceof SendAllError || error instanceof BatchError)
     return error.outcomes.every(
-      (one) =>
-        !(one instanceof Error) || isTransient(one) || (one instanceof KafkaError && AFTER_THE_END.has(one.code)),
+      (outcome) =>
+        !(outcome instanceof Error) ||
+        isTransient(outcome) ||
+        (outcome instanceof KafkaError && AFTER_THE_END.has(outcome.code)),
     )
   return error instanceof KafkaError && TRANSIENT_ERRORS.has(error.code)
 }

@@ -55,7 +55,7 @@ export class Rollout {
    * read.
    */
   taskCount(work: string): number {
-    const versions = [this.successor?.tasksOf ?? this.tasksOf, ...this.predecessors.map((one) => one.tasksOf)]
+    const versions = [this.successor?.tasksOf ?? this.tasksOf, ...this.predecessors.map((member) => member.tasksOf)]
     return versions.find((counts) => counts?.[work] !== undefined)?.[work] ?? 0
   }
 
@@ -67,7 +67,9 @@ export class Rollout {
       .filter(({ sharesTasksFrom = 0 }) => sharesTasksFrom > version)
       .toSorted((a, b) => b.version - a.version)
     this.successor = before !== undefined || newer.some(({ tasks }) => tasks.length > 0) ? newer[0] : undefined
-    this.predecessors = members.filter((one) => one.version < history.sharesTasksFrom && one.hasYielded !== true)
+    this.predecessors = members.filter(
+      (member) => member.version < history.sharesTasksFrom && member.hasYielded !== true,
+    )
     this.isWaiting = this.successor !== undefined || this.predecessors.length > 0
     if (this.isWaiting && !wasWaiting) {
       log.info(

@@ -181,11 +181,11 @@ export async function startupIncompatibilities(
   const { application } = description
   const offsets = await client.admin.groups.offsets(application)
   const next = nextVersion(description, stored, (topics) => findLastActiveVersion(offsets, topics))
-  const commits = offsets.filter((one) => one.offset > 0 && !wasSetManually(one))
+  const commits = offsets.filter((commit) => commit.offset > 0 && !wasSetManually(commit))
   const refusals = findIncompatibilities(stored.description, description, dropState, {
     isReused: (step) => Object.hasOwn(stored.history.dropped, step) && next.history.since[step] === versionNumber(next),
     isAdopting: (topics) =>
-      commits.some((one) => topics.includes(one.topic) && readCommitMetadata(one).adopting?.length !== 0),
+      commits.some((commit) => topics.includes(commit.topic) && readCommitMetadata(commit).adopting?.length !== 0),
   })
   if (refusals.length === 0) refusals.push(...(await findMovedKeys(client, stored.description, description)))
   if (refusals.length > 0) return refusals
@@ -217,9 +217,9 @@ export async function findUndrainedTopics(
 async function hasUnread(client: Client, group: string, topic: string): Promise<boolean> {
   const [found] = await findTopics(client, [topic])
   if (found === undefined) return false
-  const committed = (await client.admin.groups.offsets(group)).filter((one) => one.topic === topic)
+  const committed = (await client.admin.groups.offsets(group)).filter((commit) => commit.topic === topic)
   const assign = found.partitions.map((_, partition) => {
-    const offset = committed.find((one) => one.partition === partition)?.offset
+    const offset = committed.find((commit) => commit.partition === partition)?.offset
     return { topic, partition, ...(offset === undefined ? {} : { from: { offset } }) }
   })
   for await (const { headers } of client.consumer({ assign, until: 'end' }))

@@ -28,7 +28,7 @@ export async function loadReaderSchemas({ name }: Topology, { sources, stores }:
   const stored = stores.map((store) => ({ topic: changelogTopic(name, store), value: store.value }))
   const all = [...sources, ...stored]
   for (const [at, { topic, value }] of all.entries())
-    if (all.findIndex((one) => one.value.readerSchema === value.readerSchema) === at)
+    if (all.findIndex((other) => other.value.readerSchema === value.readerSchema) === at)
       await value.readerSchema?.load({ topic, part: 'value' })
 }
 
@@ -58,7 +58,9 @@ export async function* rereadTables(
     const consumer = client.consumer({ assign: [{ topic, partition }], until: 'end', signal })
     let isComplete = false
     for await (const records of consumer.batches()) {
-      for (const record of records.filter((one) => one.offset < offset && one.key !== null && one.value !== null)) {
+      for (const record of records.filter(
+        (candidate) => candidate.offset < offset && candidate.key !== null && candidate.value !== null,
+      )) {
         await prepare?.(record)
         const row = orNothing(() => readRow(source, record, 0)).value
         if (row === null) continue

@@ -55,8 +55,8 @@ export async function checkTask(deps: TaskVersionDeps, fence: (task: string) => 
 
 /** The newest application version that has committed an input of the task; 0 if the offsets do not record it. */
 function lastCommittedVersion({ subTopology, partition }: TaskVersionDeps, committed: readonly NewOffset[]): number {
-  const own = committed.filter((one) => one.partition === partition && readsTopic(subTopology, one.topic))
-  return Math.max(0, ...own.map((one) => readCommitMetadata(one).version ?? 0))
+  const own = committed.filter((commit) => commit.partition === partition && readsTopic(subTopology, commit.topic))
+  return Math.max(0, ...own.map((commit) => readCommitMetadata(commit).version ?? 0))
 }
 
 /**

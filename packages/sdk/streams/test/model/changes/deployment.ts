@@ -71,13 +71,13 @@ export class Deployment implements AsyncDisposable {
   }
 
   async stop(some: readonly Running[] = this.running): Promise<void> {
-    this.running = this.running.filter((one) => !some.includes(one))
+    this.running = this.running.filter((entry) => !some.includes(entry))
     await Promise.all(some.map(({ worker }) => worker.close()))
   }
 
   async send(records: readonly Sent[]): Promise<void> {
     for (const input of INPUTS) {
-      const own = records.filter((one) => one.input === input)
+      const own = records.filter((record) => record.input === input)
       await this.cluster.send(
         `${this.name}.${input}`,
         own.map(({ id, key, timestamp }) => ({ key, value: `${id}`, timestamp })),
@@ -104,7 +104,7 @@ export class Deployment implements AsyncDisposable {
   /** Waits until all tasks have processed their inputs. If a worker stops first, returns its error. */
   async settle(): Promise<Error | null> {
     for (let polls = 0; polls < MAX_POLLS; polls++) {
-      const error = this.running.find((one) => one.error !== null)?.error
+      const error = this.running.find((entry) => entry.error !== null)?.error
       if (error) return error
       if (await this.isSettled()) return null
       await sleep(POLL_INTERVAL_MS)
@@ -127,7 +127,9 @@ export class Deployment implements AsyncDisposable {
   private async isSettled(): Promise<boolean> {
     const { name, running } = this
     const tasks = running.flatMap(({ worker }) => worker.tasks)
-    const versions = [...new Set(running.map(({ program }) => program))].map((one) => appOf(name, one).describe('json'))
+    const versions = [...new Set(running.map(({ program }) => program))].map((version) =>
+      appOf(name, version).describe('json'),
+    )
     if (tasks.length < 2 * Math.min(...versions.map(({ parts }) => parts.length))) return false
     if (tasks.some(({ state }) => state !== 'running')) return false
     // Skip internal topics while two versions run, because a sub-topology may not have its tasks yet.
@@ -154,7 +156,7 @@ export class Deployment implements AsyncDisposable {
     const stable = await admin.partitionOffsets(topicPartitions, 'last-stable')
     const [ends, committed] = await Promise.all([admin.partitionOffsets(topicPartitions, 'latest'), this.offsets()])
     return topicPartitions.every(({ topic, partition }, at) => {
-      const offset = committed.find((one) => one.topic === topic && one.partition === partition)?.offset ?? 0
+      const offset = committed.find((commit) => commit.topic === topic && commit.partition === partition)?.offset ?? 0
       return stable[at] === ends[at] && offset + slack >= (ends[at] ?? Infinity)
     })
   }

@@ -53,7 +53,7 @@ export class Ledger {
   faultsOf(results: readonly KeyedResult[], last: Program): string[] {
     return [...this.accounts.values()].flatMap(({ step, must, may, mayRepeat }) => {
       const own = results.filter(({ value }) => value?.life === step.life)
-      const final = step.kind === 'total' ? [...new Map(own.map((one) => [one.key, one])).values()] : own
+      const final = step.kind === 'total' ? [...new Map(own.map((result) => [result.key, result])).values()] : own
       const ids = final.flatMap(({ value }) => value?.ids ?? [])
       const windows = step.kind === 'window' ? own.map(({ key, value }) => `${key} at ${value?.start}`) : []
       const found = {
@@ -77,5 +77,5 @@ export class Ledger {
 }
 
 function repeated<T>(list: readonly T[]): T[] {
-  return list.filter((one, at) => list.indexOf(one) !== at)
+  return list.filter((item, at) => list.indexOf(item) !== at)
 }

@@ -139,7 +139,10 @@ class Lifetime {
     const isInput = (topic: string): boolean => INPUTS.some((input) => topic.endsWith(`.${input}`))
     if (how === 'expired') await deployment.expireOffsets()
     else if (how === 'set to where they were') await deployment.setOffsets(before)
-    else await deployment.setOffsets(before.filter(({ topic }) => isInput(topic)).map((one) => ({ ...one, offset: 0 })))
+    else
+      await deployment.setOffsets(
+        before.filter(({ topic }) => isInput(topic)).map((commit) => ({ ...commit, offset: 0 })),
+      )
     if (how !== 'set to where they were') this.ledger.repeat(this.sent, this.program)
     await this.resume()
     await this.send()
@@ -150,7 +153,7 @@ class Lifetime {
     await deployment.stop()
     const now = await deployment.offsets()
     const isBehind = ({ topic, partition, offset }: (typeof before)[number]): boolean =>
-      now.every((one) => one.topic !== topic || one.partition !== partition || one.offset < offset)
+      now.every((commit) => commit.topic !== topic || commit.partition !== partition || commit.offset < offset)
     await deployment.setOffsets(before.filter(isBehind))
     await this.resume()
   }
@@ -217,7 +220,11 @@ class Lifetime {
     const times = this.time > FIRST_TIME + BETWEEN_BATCHES_MS ? [FIRST_TIME, this.time] : [this.time]
     const records = times
       .flatMap((timestamp) => INPUTS.flatMap((input) => KEYS.map((key) => ({ input, key, timestamp }))))
-      .map((one, at): Sent => ({ ...one, id: sent.length + at, isOutside: isOutside || one.timestamp < this.time }))
+      .map((record, at): Sent => ({
+        ...record,
+        id: sent.length + at,
+        isOutside: isOutside || record.timestamp < this.time,
+      }))
     this.time += BETWEEN_BATCHES_MS
     sent.push(...records)
     for (const record of records)

@@ -51,7 +51,7 @@ export function appOf(name: string, program: Program): App {
   const users = app.table(`${name}.users`, { value: json<string>() })
   for (const step of program)
     for (const inputs of step.isApart === true && step.via === 'direct'
-      ? step.inputs.map((one) => [one])
+      ? step.inputs.map((input) => [input])
       : [step.inputs])
       resultsOf(step, read(inputs), users).to(`${name}.out`)
   // Every version reads all inputs, so that each record is processed by the version that is running when it arrives.
@@ -102,7 +102,7 @@ export class Changes {
     const { random } = this
     const step = random.pick(program)
     const changed = (change: Partial<Step>): Program =>
-      program.map((one) => (one === step ? { ...one, ...change } : one))
+      program.map((other) => (other === step ? { ...other, ...change } : other))
     const kind = random.pick([
       ...(['none', 'rename', 'reorder', 'move', 'input', 'input', 'input'] as const),
       ...(program.length < 4 ? (['add', 'add'] as const) : []),
@@ -115,7 +115,7 @@ export class Changes {
     const programs: Record<Change['kind'], () => Program> = {
       none: () => program,
       add: () => program.toSpliced(random.int(0, program.length), 0, this.step(program)),
-      remove: () => program.filter((one) => one !== step),
+      remove: () => program.filter((other) => other !== step),
       rename: () => changed({ name: this.freeName(program), life: ++this.incarnations }),
       reorder: () => program.toReversed(),
       move: () =>
@@ -124,7 +124,7 @@ export class Changes {
         changed({
           inputs: random.pick(
             SETS.filter(
-              (inputs) => inputs.length !== step.inputs.length || !inputs.every((one) => step.inputs.includes(one)),
+              (inputs) => inputs.length !== step.inputs.length || !inputs.every((input) => step.inputs.includes(input)),
             ),
           ),
         }),
@@ -133,7 +133,7 @@ export class Changes {
     }
     const next = programs[kind]()
     const keepsInput = next.some(
-      ({ life, inputs }) => life === step.life && inputs.some((one) => step.inputs.includes(one)),
+      ({ life, inputs }) => life === step.life && inputs.some((input) => step.inputs.includes(input)),
     )
     return { kind, program: next, isSafe: kind !== 'move' && (kind !== 'input' || keepsInput || !hasState(step)) }
   }

@@ -259,7 +259,7 @@ class Upgrades {
     const groups = (await entries<Group, string>('groups')).map(({ key, value }) => groupLine(key, value))
     const totals = await entries<{ n: number }, { account: number }>('totals')
     const output = this.checksOutput ? await this.cluster.records(`${this.name}.out`) : []
-    const stale = KEYS.filter((key) => !this.items.has(key) && output.findLast((one) => one.key === key)?.value)
+    const stale = KEYS.filter((key) => !this.items.has(key) && output.findLast((record) => record.key === key)?.value)
     return [
       ...groups.filter((line) => !line.endsWith('n=0 total=0 []')),
       ...(await entries<number, string>('referring')).map(({ key, value }) => `${key} ${value}`),

@@ -17,7 +17,9 @@ it('refuses a version with another kind of aggregate of the same name', async ()
   await using cluster = await startCluster({ topics: { orders: { records: order(5) } } })
   const stateDir = await stateFolder()
   const [before, after] = [avg, sum].map((kind) =>
-    version((orders) => orders.aggregate<{ spend: number | null }>('totals', { spend: kind((one) => one) }).to('out')),
+    version((orders) =>
+      orders.aggregate<{ spend: number | null }>('totals', { spend: kind((amount) => amount) }).to('out'),
+    ),
   ) as [App, App]
   const first = await startWorker(cluster, before, { stateDir })
   await cluster.records('out', { count: 1, timeoutMs: 60_000 })
@@ -41,7 +43,7 @@ it.each(['the same disk', 'another disk'])(
     await cluster.send('orders', order(6))
     await cluster.records('copies', { count: 1, timeoutMs: 60_000 })
     await second.close()
-    const adding = version((orders) => orders.aggregate('totals', { n: sum((one) => one) }).to('out'))
+    const adding = version((orders) => orders.aggregate('totals', { n: sum((amount) => amount) }).to('out'))
     const third = await startWorker(cluster, adding, {
       stateDir: disk === 'the same disk' ? stateDir : await stateFolder(),
     })

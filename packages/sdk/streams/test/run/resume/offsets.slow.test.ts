@@ -79,7 +79,7 @@ it('refuses to count records twice after a repartition topic, and recomputes a r
   const committed = (await groups.offsets('shop')).filter(({ topic }) => topic === 'orders')
   await groups.alterOffsets(
     'shop',
-    committed.map((one) => ({ ...one, offset: 0 })),
+    committed.map((commit) => ({ ...commit, offset: 0 })),
   )
   const stateDir = await stateFolder()
   const refused = startWorker(cluster, counting('totals'), { stateDir }).then(({ finished }) => finished)

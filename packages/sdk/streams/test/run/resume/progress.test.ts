@@ -46,11 +46,13 @@ it('a task finds its changelog start offsets in the commit of a topic that it no
   const [before, after] = [partOf(['orders', 'refunds']), partOf(['refunds'])]
   const startOffsets = startOffsetsById(before, { all: 7 })
   const offsetOf = (topic: string, known: { startOffsets?: ChangelogStartOffsets }) =>
-    offsetsToCommit(before, { offsets: [{ topic, partition: 0, offset: 1 }], times: {}, ...known }, 1).map((one) => ({
-      leaderEpoch: -1,
-      metadata: '',
-      ...one,
-    }))
+    offsetsToCommit(before, { offsets: [{ topic, partition: 0, offset: 1 }], times: {}, ...known }, 1).map(
+      (commit) => ({
+        leaderEpoch: -1,
+        metadata: '',
+        ...commit,
+      }),
+    )
   // Earlier releases committed the start offsets with only one of the topics.
   const committed = [...offsetOf('refunds', {}), ...offsetOf('orders', { startOffsets })]
   expect(committedState(after, 0, committed)).toMatchObject({ committed: 'own', startOffsets })

@@ -27,7 +27,9 @@ async function runAndRewind(cluster: TestCluster, app: App): Promise<void> {
   await results(cluster, 'first')
   await worker.close()
   const { groups } = cluster.client.admin
-  const rewound = (await groups.offsets('app')).flatMap((one) => (one.topic === 'in' ? { ...one, offset: 0 } : []))
+  const rewound = (await groups.offsets('app')).flatMap((commit) =>
+    commit.topic === 'in' ? { ...commit, offset: 0 } : [],
+  )
   await groups.alterOffsets('app', rewound)
 }
 

@@ -73,7 +73,7 @@ async function haveRejoined(
   workers: readonly Worker[],
   events: readonly string[],
 ): Promise<boolean> {
-  if (events.filter((one) => one.includes('all tasks resume')).length < workers.length) return false
+  if (events.filter((event) => event.includes('all tasks resume')).length < workers.length) return false
   const [group] = await cluster.client.admin.groups.describe(['shop'])
   const ids = workers.map((worker) => worker['group']['member'].identity.memberId)
   return (
@@ -97,7 +97,9 @@ it('uses neither local state nor snapshots from before a restore, although the l
   await using first = await startWorker(cluster, shop(), options)
   const at = await passRestorePoint(cluster, [first])
   events.length = 0
-  await expect.poll(() => events.filter((one) => one.startsWith('snapshot made')).length, LONG_WAIT).toBeGreaterThan(1)
+  await expect
+    .poll(() => events.filter((event) => event.startsWith('snapshot made')).length, LONG_WAIT)
+    .toBeGreaterThan(1)
   await first.close()
   await loseCluster(cluster)
   await cluster.client.admin.restoreCluster(started.url, { at })
@@ -127,7 +129,9 @@ it.each(['exactlyOnce', 'atLeastOnce'] as const)(
       guarantee === 'exactlyOnce' || haveRejoined(cluster, [first, second], events)
     await expect.poll(isReady, LONG_WAIT).toBe(true)
     await expectRestoredState(cluster)
-    await expect.poll(() => events.filter((one) => one.includes('local state is rebuilt')), LONG_WAIT).toHaveLength(2)
+    await expect
+      .poll(() => events.filter((event) => event.includes('local state is rebuilt')), LONG_WAIT)
+      .toHaveLength(2)
     await (first.tasks.length > 0 ? first : second).close()
     expect(await order(cluster, 31)).toBe(3)
   },

@@ -24,7 +24,7 @@ it('starts empty on a new cluster, even if the disk has state of the same applic
   for (const text of ['aab', 'abcde']) {
     await using cluster = await startCluster({ topics: { letters: { records: letters(text) } } })
     await using _ = await startWorker(cluster, counts(), { stateDir })
-    const expected = Object.fromEntries(text.split('').map((one) => [one, text.split(one).length - 1]))
+    const expected = Object.fromEntries(text.split('').map((letter) => [letter, text.split(letter).length - 1]))
     expect(await totals(cluster, text.length)).toEqual(expected)
   }
 })

@@ -37,7 +37,7 @@ it('a task moves to a new worker only when that has a copy of the state', async 
   await expect.poll(shares).toEqual([1, 1])
   // Now each worker has standbys of the other's tasks.
   const copies = async (worker: Worker): Promise<string[]> =>
-    (await worker.metrics()).standbys.filter((one) => one.recordsToRestore === 0).map(({ id }) => id)
+    (await worker.metrics()).standbys.filter((standby) => standby.recordsToRestore === 0).map(({ id }) => id)
   await expect.poll(async () => (await copies(second)).toSorted()).toEqual(running(first).toSorted())
   await first.close()
   await expect.poll(() => running(second).length).toBe(PARTITIONS)

@@ -48,7 +48,7 @@ export function addPanel(acls: readonly Acl[], { query, visitor }: PageRequest):
 export function removePanel(acls: readonly Acl[], request: PageRequest): Markup {
   const { query, visitor } = request
   const acl = decodeAcl(query['rule'])
-  const exists = acl !== null && expandAcls(acl).every((one) => acls.some((other) => isSame(one, other)))
+  const exists = acl !== null && expandAcls(acl).every((entry) => acls.some((other) => isSame(entry, other)))
   if (!exists) return html`<p class="note">This ACL no longer exists.</p>`
   const isOwn = visitor.name !== null && acl.principal === `User:${visitor.name}` && acl.permission === 'allow'
   const who = userText(acl.principal)
@@ -70,9 +70,11 @@ export function removePanel(acls: readonly Acl[], request: PageRequest): Markup 
 
 /** The side effects of adding an ACL. */
 function describeEffect(acl: AclGroup, acls: readonly Acl[]): string {
-  const same = acls.filter((one) => one.resourceType === acl.resourceType && matchesResource(one, acl.resourceName))
+  const same = acls.filter(
+    (entry) => entry.resourceType === acl.resourceType && matchesResource(entry, acl.resourceName),
+  )
   if (acl.permission === 'deny') return 'A deny ACL takes precedence over all allow ACLs.'
-  if (expandAcls(acl).every((one) => acls.some((other) => isSame(one, other)))) return 'This ACL already exists.'
+  if (expandAcls(acl).every((entry) => acls.some((other) => isSame(entry, other)))) return 'This ACL already exists.'
   if (same.length > 0) return 'It takes effect immediately, also for connected clients.'
   return `This is the first ACL for ${resourceText(acl)}. If resources without ACLs are open to everyone (allow.everyone.if.no.acl.found), all other users lose access.`
 }
@@ -96,14 +98,14 @@ function renderForm(query: Query): Markup {
     <fieldset class="bar">
       <legend class="sr">Operations</legend>
       ${OPERATIONS_OF[type].map(
-        (one) =>
+        (operation) =>
           html`<label
             ><input
               type="checkbox"
-              name="op-${one}"
+              name="op-${operation}"
               value="1"
-              ${query[`op-${one}`] === '1' && html`checked`}
-            />${one}</label
+              ${query[`op-${operation}`] === '1' && html`checked`}
+            />${operation}</label
           >`,
       )}
     </fieldset>
@@ -136,7 +138,7 @@ function parseType({ type }: Query): Type {
 function parseAcl(query: Query): AclGroup | null {
   const type = parseType(query)
   const { user = '', name = '', host = '' } = query
-  const operations = OPERATIONS_OF[type].filter((one) => query[`op-${one}`] === '1')
+  const operations = OPERATIONS_OF[type].filter((operation) => query[`op-${operation}`] === '1')
   const resourceName = type === 'cluster' ? CLUSTER_NAME : name.trim()
   if (user.trim() === '' || resourceName === '' || operations.length === 0) return null
   return {
@@ -160,7 +162,7 @@ export function decodeAcl(text: string | undefined): AclGroup | null {
     const acl = JSON.parse(text ?? '') as AclGroup
     const { resourceType, resourceName, patternType, principal, host, permission, operations } = acl
     const texts = [resourceType, resourceName, patternType, principal, host, permission, ...operations]
-    if (operations.length === 0 || !texts.every((one) => typeof one === 'string')) return null
+    if (operations.length === 0 || !texts.every((field) => typeof field === 'string')) return null
     return { resourceType, resourceName, patternType, principal, host, permission, operations }
   } catch {
     return null

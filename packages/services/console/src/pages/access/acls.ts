@@ -56,7 +56,7 @@ export const OPERATIONS_OF = {
 
 /** Lists operations in words, such as `read and write`. */
 export function operationsText(operations: readonly Acl['operation'][]): string {
-  const words = operations.map((one) => OPERATIONS[one])
+  const words = operations.map((operation) => OPERATIONS[operation])
   return words.length < 2 ? words.join('') : `${words.slice(0, -1).join(', ')} and ${words.at(-1)}`
 }
 

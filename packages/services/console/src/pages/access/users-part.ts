@@ -14,7 +14,7 @@ export function usersPart({ users, quotas }: AccessState, { query: { user = '', 
     return html`<h2>Users</h2>
       <p class="foot">${users.why}</p>`
   const wanted = change === 'add' ? '' : user
-  const found = users.filter((one) => one.user.includes(wanted)).toSorted((a, b) => (a.user < b.user ? -1 : 1))
+  const found = users.filter((entry) => entry.user.includes(wanted)).toSorted((a, b) => (a.user < b.user ? -1 : 1))
   const add = html`<p class="foot">To add one: <code>millrace user add NAME</code></p>`
   if (found.length === 0)
     return html`<h2>Users</h2>

@@ -78,7 +78,7 @@ const NO_SETTINGS: BrokerSettings = { version: null, isCordoned: false }
 /** Reads the settings that only the broker itself can report. */
 async function readSettings({ admin }: Client, id: number): Promise<BrokerSettings> {
   const settings = await admin.brokerConfigs(id, { timeoutMs: ANSWER_MS }).catch(() => [])
-  const valueOf = (name: string): string | null => settings.find((one) => one.name === name)?.value ?? null
+  const valueOf = (name: string): string | null => settings.find((setting) => setting.name === name)?.value ?? null
   return {
     version: valueOf('millrace.version'),
     isCordoned: parseList(valueOf('cordoned.log.dirs') ?? '').includes('*'),

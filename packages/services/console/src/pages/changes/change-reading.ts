@@ -79,7 +79,7 @@ async function read(
     changes: records.flatMap(toRows).toSorted((a, b) => b.atMs - a.atMs),
     hasEarlier: parts.some(({ start, from }) => from.offset > start),
     earlierEnds: topicPartitions.map(
-      ({ partition }) => parts.find((one) => one.partition === partition)?.from.offset ?? 0,
+      ({ partition }) => parts.find((part) => part.partition === partition)?.from.offset ?? 0,
     ),
     unreadable,
   }

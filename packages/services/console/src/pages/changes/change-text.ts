@@ -31,39 +31,39 @@ const settingOf = ({ settings = [] }: Change, wanted: string): { from: string | 
   settings.find(({ name }) => name === wanted) ?? { from: null, to: null }
 
 const TEXTS: Readonly<Record<string, Text>> = {
-  'topic create': (one) => `created topic ${one.name}${formatDetails(one)}`,
+  'topic create': (change) => `created topic ${change.name}${formatDetails(change)}`,
   'topic delete': ({ name }) => `deleted topic ${name}`,
-  'topic alter': (one) => `changed topic ${one.name}${formatDetails(one)}`,
-  'topic reassign': (one) =>
-    `reassigned ${partitionsOf(one)} of topic ${one.name} to other brokers${formatReason(one)}`,
-  'topic move': (one) => `moved ${partitionsOf(one)} of topic ${one.name} to other directories`,
-  'topic elect': (one) => `elected leaders for ${partitionsOf(one)} of topic ${one.name}`,
-  'topic delete-records': (one) => `deleted records in ${partitionsOf(one)} of topic ${one.name}`,
-  'group alter': (one) => `changed group ${one.name}${formatDetails(one)}`,
+  'topic alter': (change) => `changed topic ${change.name}${formatDetails(change)}`,
+  'topic reassign': (change) =>
+    `reassigned ${partitionsOf(change)} of topic ${change.name} to other brokers${formatReason(change)}`,
+  'topic move': (change) => `moved ${partitionsOf(change)} of topic ${change.name} to other directories`,
+  'topic elect': (change) => `elected leaders for ${partitionsOf(change)} of topic ${change.name}`,
+  'topic delete-records': (change) => `deleted records in ${partitionsOf(change)} of topic ${change.name}`,
+  'group alter': (change) => `changed group ${change.name}${formatDetails(change)}`,
   'group delete': ({ name }) => `deleted group ${name}`,
-  'group reset-offsets': (one) =>
-    `reset the offsets of group ${one.name} in ${partitionsOf(one)}${formatPartitions(one)}`,
-  'group delete-offsets': (one) => `deleted the offsets of group ${one.name} in ${partitionsOf(one)}`,
-  'acl create': (one) => aclText(one, 'to'),
-  'acl delete': (one) => `removed the ACL: ${aclText(one, 'from')}`,
+  'group reset-offsets': (change) =>
+    `reset the offsets of group ${change.name} in ${partitionsOf(change)}${formatPartitions(change)}`,
+  'group delete-offsets': (change) => `deleted the offsets of group ${change.name} in ${partitionsOf(change)}`,
+  'acl create': (change) => aclText(change, 'to'),
+  'acl delete': (change) => `removed the ACL: ${aclText(change, 'from')}`,
   'user create': ({ name }) => `added user ${name}`,
   'user alter': ({ name }) => `changed the password of user ${name}`,
   'user delete': ({ name }) => `removed user ${name}`,
-  'quota create': (one) => `set a quota for ${formatEntity(one)}${formatDetails(one)}`,
-  'quota alter': (one) => `changed the quota of ${formatEntity(one)}${formatDetails(one)}`,
-  'quota delete': (one) => `removed the quota of ${formatEntity(one)}`,
-  'broker alter': (one) => `changed broker ${one.name}${formatDetails(one)}`,
+  'quota create': (change) => `set a quota for ${formatEntity(change)}${formatDetails(change)}`,
+  'quota alter': (change) => `changed the quota of ${formatEntity(change)}${formatDetails(change)}`,
+  'quota delete': (change) => `removed the quota of ${formatEntity(change)}`,
+  'broker alter': (change) => `changed broker ${change.name}${formatDetails(change)}`,
   'broker delete': ({ name }) => `removed broker ${name} from the cluster`,
   'controller create': ({ name }) => `added node ${name} to the controller quorum`,
   'controller delete': ({ name }) => `removed node ${name} from the controller quorum`,
-  'schema create': (one) => `registered version ${settingOf(one, 'version').to} of schema ${one.name}`,
-  'schema delete': (one) => {
-    const { from } = settingOf(one, 'version')
-    return `deleted ${from === null ? '' : `version ${from} of `}schema ${one.name}`
+  'schema create': (change) => `registered version ${settingOf(change, 'version').to} of schema ${change.name}`,
+  'schema delete': (change) => {
+    const { from } = settingOf(change, 'version')
+    return `deleted ${from === null ? '' : `version ${from} of `}schema ${change.name}`
   },
-  'schema alter': (one) => `changed schema ${one.name}${formatDetails(one)}`,
-  'transaction commit': (one) => `committed a transaction of ${one.name}`,
-  'transaction abort': (one) => `aborted a transaction of ${one.name}`,
+  'schema alter': (change) => `changed schema ${change.name}${formatDetails(change)}`,
+  'transaction commit': (change) => `committed a transaction of ${change.name}`,
+  'transaction abort': (change) => `aborted a transaction of ${change.name}`,
 }
 
 /** Formats the reason that automatic balancing gave for moving the first partition. */
@@ -98,10 +98,10 @@ function formatPartitions({ partitions = [] }: Change): string {
 }
 
 /** Describes an ACL change. The change's name holds the resource type and name, as in `topic:orders`. */
-function aclText(one: Change, side: 'from' | 'to'): string {
-  const of = (name: string): string => settingOf(one, name)[side] ?? ''
+function aclText(change: Change, side: 'from' | 'to'): string {
+  const of = (name: string): string => settingOf(change, name)[side] ?? ''
   const who = of('principal').replace(/^User:/, '')
-  const [type = '', ...name] = one.name.split(':')
+  const [type = '', ...name] = change.name.split(':')
   const what = `${of('operation').replaceAll('_', ' ')} ${type.replaceAll('_', ' ')} ${name.join(':')}${of('pattern') === 'prefixed' ? '…' : ''}`
   const verb = of('permission') === 'deny' ? 'denied' : 'allowed'
   return `${verb} ${who === '*' ? 'everybody' : who} to ${what}`

@@ -68,7 +68,9 @@ function buildFilter(query: PageRequest['query']): (record: ChangeRow) => boolea
     const { name, type, partitions = [] } = record.change
     const names = [name, ...partitions.flatMap(({ topic }) => topic ?? [])]
     return (
-      (kind === '' || type === kind) && names.some((one) => isNamed({ name: one })) && isWho({ name: whoText(record) })
+      (kind === '' || type === kind) &&
+      names.some((candidate) => isNamed({ name: candidate })) &&
+      isWho({ name: whoText(record) })
     )
   }
 }

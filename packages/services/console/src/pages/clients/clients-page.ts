@@ -63,7 +63,7 @@ export function buildView({ traffic, quotas }: ClientsState, request: PageReques
 
 function renderHeading(traffic: Traffic | null): string {
   if (traffic === null) return 'This cluster does not report client metrics.'
-  if (traffic.silent.length > 0 && traffic.clients.every((one) => SORTED[''].of(one) === 0))
+  if (traffic.silent.length > 0 && traffic.clients.every((client) => SORTED[''].of(client) === 0))
     return 'Some nodes do not report client metrics.'
   if (traffic.spanMs === 0 && traffic.clients.length === 0) return 'Collecting client metrics.'
   const [first] = traffic.clients.toSorted((a, b) => b.throttledSeconds - a.throttledSeconds)

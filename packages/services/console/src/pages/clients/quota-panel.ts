@@ -30,7 +30,7 @@ export function typedEntity({ user, clientId }: QuotaEntity): { readonly user?: 
 /** The quota form, with a preview of the change. */
 export function quotaPanel(all: readonly ClientQuotas[], { query, visitor }: PageRequest): Markup {
   const entity = parseEntity(query)
-  const now = all.find((one) => isSame(one.entity, entity))?.quotas ?? {}
+  const now = all.find((quota) => isSame(quota.entity, entity))?.quotas ?? {}
   // Empty fields are not submitted, so `set` marks a submitted form. Until then, it shows the current limits.
   const wanted = query['set'] === '1' ? typedQuotas(query) : null
   const difference = wanted === null ? {} : diffQuotas(now, wanted)
@@ -133,7 +133,7 @@ export const setQuota: Change = {
   make: async ({ form, visitor }) => {
     const { entity, seen, difference } = formValues(form)
     const { quotas } = visitor.client.admin
-    const [present] = (await quotas.list({ ...entity, strict: true })).filter((one) => isSame(one.entity, entity))
+    const [present] = (await quotas.list({ ...entity, strict: true })).filter((quota) => isSame(quota.entity, entity))
     if (!isEqual(present?.quotas ?? {}, seen))
       throw new PageError(
         409,
@@ -141,7 +141,9 @@ export const setQuota: Change = {
         'Nothing was changed. Preview the change again.',
       )
     await quotas.alter([{ entity, quotas: difference }])
-    const then = Object.entries({ ...seen, ...difference }).filter((one): one is [string, number] => one[1] !== null)
+    const then = Object.entries({ ...seen, ...difference }).filter(
+      (entry): entry is [string, number] => entry[1] !== null,
+    )
     return { message: `${entityText(entity)}: ${quotaText(Object.fromEntries(then))}.`, to: buildUrl(['clients']) }
   },
 }

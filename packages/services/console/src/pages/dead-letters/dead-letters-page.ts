@@ -68,7 +68,7 @@ async function view(request: PageRequest): Promise<PageView> {
 async function readChosen(request: PageRequest, source: Source, { causes }: DeadLetterList): Promise<Chosen | null> {
   const { cause: id, open: position = '', run = '' } = request.query
   const open = position === '' ? null : parsePosition(position)
-  const cause = causes.find((one) => one.id === id) ?? causes[0]
+  const cause = causes.find((candidate) => candidate.id === id) ?? causes[0]
   if (cause === undefined) return null
   const [{ shown: records }, opened] = await Promise.all([
     scanRecords(request, source, cause.id),

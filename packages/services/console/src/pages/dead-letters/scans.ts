@@ -149,7 +149,9 @@ function newestRows(rows: readonly KeptRow[]): KeptRow[] {
  */
 function toRow({ topic, origin, partition, offset, timestamp, key, value, headers, state }: DeadLetter): KeptRow {
   const owner = origin !== null && origin.length <= MAX_TOPIC_LENGTH ? origin : topic
-  const schemaHeaders = headers.filter((one) => one.key === SCHEMA_HEADERS.key || one.key === SCHEMA_HEADERS.value)
+  const schemaHeaders = headers.filter(
+    (header) => header.key === SCHEMA_HEADERS.key || header.key === SCHEMA_HEADERS.value,
+  )
   const record = { topic: owner, partition, offset, timestamp, key, value, headers: schemaHeaders }
   const bytes = recordBytes(record)
   if (bytes <= MAX_ROW_BYTES) return { ...copyRecord(record), state, omittedBytes: null }

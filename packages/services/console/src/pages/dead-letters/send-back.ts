@@ -65,7 +65,7 @@ export function findDryRun({ visitor }: PageRequest, topicId: string, id: string
 
 /** The user's current or recent real run on this topic. */
 export function findRun({ cluster, visitor }: PageRequest, topicId: string): SendBackJob | null {
-  const job = runs.get(cluster)?.findLast((one) => one.topicId === topicId && one.by === visitor.name)
+  const job = runs.get(cluster)?.findLast((run) => run.topicId === topicId && run.by === visitor.name)
   return job === undefined || job.isExpired ? null : job
 }
 
@@ -102,7 +102,7 @@ const sendBack: Change = {
     const { running = [], ended = [] } = Object.groupBy(runs.get(cluster) ?? [], ({ isRunning }) =>
       isRunning ? 'running' : 'ended',
     )
-    if (running.some((one) => one.topicId === topicId))
+    if (running.some((other) => other.topicId === topicId))
       throw new PageError(409, `Records of ${topic} are already being sent back.`, 'Wait until that run completes.')
     if (running.length >= MAX_RUNNING) throw new PageError(503, 'Too many runs are in progress.', 'Try again later.')
     const { endOffsets } = dryRun.result

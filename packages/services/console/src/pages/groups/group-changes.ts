@@ -18,8 +18,8 @@ export const moveGroup: Change = {
     if (plan === null) throw new PageError(400, 'The form has no offsets.', 'Reload the group page.')
     const groups = await offsetsOfEmpty(request, name)
     const committed = await groups.offsets(name)
-    const now = new Map(committed.map((one) => [partitionLabel(one), one.offset]))
-    const other = plan.find((one) => now.get(partitionLabel(one)) !== one.from)
+    const now = new Map(committed.map((commit) => [partitionLabel(commit), commit.offset]))
+    const other = plan.find((move) => now.get(partitionLabel(move)) !== move.from)
     if (other !== undefined)
       throw new PageError(
         409,
@@ -51,8 +51,8 @@ export const deleteGroup: Change = {
 
 /** Hashes the committed offsets, so that a form can detect whether they have changed. */
 export function offsetsDigest(partitions: readonly Pick<PartitionLag, 'topic' | 'partition' | 'offset'>[]): string {
-  const topicPartitions = partitions.flatMap((one) =>
-    one.offset === null ? [] : `${partitionLabel(one)}:${one.offset}`,
+  const topicPartitions = partitions.flatMap((entry) =>
+    entry.offset === null ? [] : `${partitionLabel(entry)}:${entry.offset}`,
   )
   return createHash('sha256').update(topicPartitions.toSorted().join()).digest('hex')
 }

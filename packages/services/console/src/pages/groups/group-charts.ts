@@ -77,7 +77,7 @@ function maxValue({ values }: Series): number {
 
 /** Returns a scale with two grid lines at round durations, such as 20 and 40 minutes. */
 export function timeScale(maxMs: number): Scale {
-  const step = STEPS_MS.find((one) => 2 * one >= maxMs) ?? Math.ceil(maxMs / 2 / DAY_MS) * DAY_MS
+  const step = STEPS_MS.find((stepMs) => 2 * stepMs >= maxMs) ?? Math.ceil(maxMs / 2 / DAY_MS) * DAY_MS
   return { top: 2 * step, levels: [step, 2 * step].map((value) => ({ value, text: durationText(value) })) }
 }
 

@@ -114,10 +114,10 @@ interface Stuck {
 function findStuck({ partitions }: GroupDetails, { finding }: GroupDiagnosis): Stuck | null {
   const { topic, partition, offset } = finding?.subject ?? {}
   const topicPartition = partitions.find(
-    (one) =>
-      one.topic === topic &&
-      one.partition === partition &&
-      (one.offset === offset || firstUnreadOffset(one) === offset),
+    (entry) =>
+      entry.topic === topic &&
+      entry.partition === partition &&
+      (entry.offset === offset || firstUnreadOffset(entry) === offset),
   )
   return topicPartition === undefined || offset === undefined ? null : { topicPartition, offset }
 }

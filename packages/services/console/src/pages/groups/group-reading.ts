@@ -47,14 +47,14 @@ export async function readGroup(
     request('/rebalances') as Promise<GroupRebalances | null>,
   ])
   if (lag === null) return null
-  const reported = new Map(lags?.partitions.map((one) => [partitionLabel(one), one]))
+  const reported = new Map(lags?.partitions.map((entry) => [partitionLabel(entry), entry]))
   return {
     name,
     isShare: group.type === 'share',
     state,
     coordinator,
     members,
-    partitions: lag.partitions.map((one) => withReported(one, reported.get(partitionLabel(one)))),
+    partitions: lag.partitions.map((entry) => withReported(entry, reported.get(partitionLabel(entry)))),
     rebalances: history === null ? null : history.rebalances.map(toRebalance).toReversed(),
   }
 }
@@ -85,11 +85,17 @@ export async function requestNode(nodes: NodeEndpoints | null, node: number, pat
  * Adds the age and offset of the first unread record. The coordinator reports them even to users who may not read the
  * topic.
  */
-function withReported(one: PartitionLag, reported: GroupLag['partitions'][number] | undefined): GroupPartition {
-  const isSame = reported?.offset === one.offset && reported.logEnd === one.end
-  const lag = isSame && one.lag !== null ? Math.min(one.lag, reported.lag ?? one.lag) : one.lag
+function withReported(
+  partitionLag: PartitionLag,
+  reported: GroupLag['partitions'][number] | undefined,
+): GroupPartition {
+  const isSame = reported?.offset === partitionLag.offset && reported.logEnd === partitionLag.end
+  const lag =
+    isSame && partitionLag.lag !== null
+      ? Math.min(partitionLag.lag, reported.lag ?? partitionLag.lag)
+      : partitionLag.lag
   const seconds = lag === 0 ? 0 : reported?.lagSeconds
-  return { ...one, lag, behindMs: typeof seconds === 'number' ? seconds * 1_000 : null }
+  return { ...partitionLag, lag, behindMs: typeof seconds === 'number' ? seconds * 1_000 : null }
 }
 
 function toRebalance({ startedAt, durationMs, causes }: GroupRebalances['rebalances'][number]): Rebalance {

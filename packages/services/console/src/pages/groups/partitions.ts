@@ -47,9 +47,9 @@ export function partitionsTable(group: GroupDetails, stuck: GroupPartition | nul
       </tr>
     </thead>
     <tbody>
-      ${shown.map((one) => {
-        const { topic, partition, offset, end, lag, behindMs } = one
-        const isStuck = stuck !== null && partitionLabel(stuck) === partitionLabel(one)
+      ${shown.map((row) => {
+        const { topic, partition, offset, end, lag, behindMs } = row
+        const isStuck = stuck !== null && partitionLabel(stuck) === partitionLabel(row)
         return html`<tr class="${isStuck ? 'on' : ''}">
           ${topics.size > 1 && html`<td><a href="${buildUrl(['topics', topic])}">${topic}</a></td>`}
           <th scope="row">${partition}</th>
@@ -58,9 +58,9 @@ export function partitionsTable(group: GroupDetails, stuck: GroupPartition | nul
             ${lag !== null ? countText(lag) : end === null ? html`<span class="err">deleted, or without a leader</span>` : html`<span class="soft">no offset</span>`}
           </td>
           <td class="r wide">
-            ${offset !== null && (lag === 0 ? countText(offset) : html`<a href="${recordUrl(one, offset)}">${countText(offset)}</a>`)}
+            ${offset !== null && (lag === 0 ? countText(offset) : html`<a href="${recordUrl(row, offset)}">${countText(offset)}</a>`)}
           </td>
-          ${readers(one)}
+          ${readers(row)}
         </tr>`
       })}
     </tbody>
@@ -77,5 +77,5 @@ function readerCells({ members, isShare }: GroupDetails): (partition: GroupParti
     members.flatMap(({ assignment }) => assignment),
     partitionLabel,
   )
-  return (one) => html`<td class="r">${countText(assigned.get(partitionLabel(one))?.length ?? 0)}</td>`
+  return (row) => html`<td class="r">${countText(assigned.get(partitionLabel(row))?.length ?? 0)}</td>`
 }

@@ -80,7 +80,7 @@ function identifyMember(
   { memberId, clientId }: RebalanceCause,
   { members }: GroupDetails,
 ): { name: string; host: string } {
-  const member = members.find((one) => one.memberId === memberId)
+  const member = members.find((candidate) => candidate.memberId === memberId)
   return member === undefined
     ? { name: clientId === '' ? memberId : clientId, host: '' }
     : { name: memberName(member, members), host: memberHost(member) }

@@ -124,11 +124,11 @@ function planTable(plan: readonly Move[], { partitions }: GroupDetails): Markup 
 /** Summarizes the effect of a reset in words. */
 function describeEffect({ plan, left }: OffsetReset): Markup {
   const moved = plan.filter(({ stays }) => !stays)
-  const again = moved.reduce((sum, one) => sum + one.again, 0)
-  const skipped = moved.reduce((sum, one) => sum + one.skipped, 0)
-  const kept = plan.filter((one) => one.stays && one.skipped > 0)
+  const again = moved.reduce((sum, move) => sum + move.again, 0)
+  const skipped = moved.reduce((sum, move) => sum + move.skipped, 0)
+  const kept = plan.filter((move) => move.stays && move.skipped > 0)
   const [first] = kept
-  const unread = kept.reduce((sum, one) => sum + one.skipped, 0)
+  const unread = kept.reduce((sum, move) => sum + move.skipped, 0)
   return html`<p class="foot">
     ${again > 0 && html`<b>${pluralize(again, 'record')} ${again === 1 ? 'is' : 'are'} replayed.</b>`}
     ${skipped > 0 && html` <b class="warn">${pluralize(skipped, 'record')} ${skipped === 1 ? 'is' : 'are'} skipped.</b>`}
@@ -179,8 +179,8 @@ function submitPart(group: GroupDetails, rewind: OffsetReset, mayChange: boolean
 
 /** Returns the button label, such as `Reset 11 partitions` or `Skip 1 record`. */
 function actionLabel(moved: readonly Move[]): string {
-  const skipped = moved.reduce((sum, one) => sum + one.skipped, 0)
-  return moved.every((one) => one.skipped > 0)
+  const skipped = moved.reduce((sum, move) => sum + move.skipped, 0)
+  return moved.every((move) => move.skipped > 0)
     ? `Skip ${pluralize(skipped, 'record')}`
     : `Reset ${pluralize(moved.length, 'partition')}`
 }

@@ -65,8 +65,8 @@ export function encodePlan(plan: readonly Move[]): string {
 
 /** Parses the output of `encodePlan`, or returns null if the text is invalid. */
 export function decodePlan(text: string): readonly (TopicPartition & Pick<Move, 'from' | 'to'>)[] | null {
-  const moves = text.split(',').map((one) => {
-    const [, topic = '', ...numbers] = /^([^:]+):(\d+):(\d+):(\d+)$/.exec(one) ?? []
+  const moves = text.split(',').map((entry) => {
+    const [, topic = '', ...numbers] = /^([^:]+):(\d+):(\d+):(\d+)$/.exec(entry) ?? []
     const [partition = Number.NaN, from = Number.NaN, to = Number.NaN] = numbers.map(Number)
     return { topic, partition, from, to }
   })

@@ -70,12 +70,12 @@ async function resolveOffsets(
   target: Target,
 ): Promise<readonly ResetPartition[]> {
   const planned = await planOffsets(admin, partitions, toStartPosition(target))
-  return partitions.flatMap((one, at) => {
+  return partitions.flatMap((entry, at) => {
     const topicPartition = planned[at] ?? null
     // Skip a partition that has lost its leader in the meantime.
     return topicPartition === null
       ? []
-      : { ...topicPartition, from: one.offset, firstUnread: firstUnreadOffset(one) ?? one.offset }
+      : { ...topicPartition, from: entry.offset, firstUnread: firstUnreadOffset(entry) ?? entry.offset }
   })
 }
 

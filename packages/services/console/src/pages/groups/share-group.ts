@@ -36,7 +36,10 @@ async function readDeliveries(
   { cluster, snapshot }: PageRequest,
 ): Promise<Delivery[] | null> {
   const path = `/groups/${encodeURIComponent(name)}/deliveries`
-  const byLeader = Map.groupBy(partitions, (one) => snapshot.topics.get(one.topic)?.partitions[one.partition]?.leader)
+  const byLeader = Map.groupBy(
+    partitions,
+    (entry) => snapshot.topics.get(entry.topic)?.partitions[entry.partition]?.leader,
+  )
   const reports = await Promise.all(
     Array.from(byLeader, async ([leader, led]) => {
       if (typeof leader !== 'number') return null
@@ -44,7 +47,7 @@ async function readDeliveries(
       // Filter the report. It is fetched with the console's permissions, so it can name topics that the user may not
       // see.
       const visible = new Set(led.map(partitionLabel))
-      return report?.deliveries.filter((one) => visible.has(partitionLabel(one))) ?? null
+      return report?.deliveries.filter((delivery) => visible.has(partitionLabel(delivery))) ?? null
     }),
   )
   return reports.every((report) => report !== null) ? reports.flat() : null
@@ -87,7 +90,7 @@ export function shareSections({ deliveries, config, deadLetters }: ShareDetails)
 
 function attemptsTable(deliveries: readonly Delivery[]): Markup {
   const count = (some: readonly Delivery[], state: Delivery['state']): string =>
-    countText(some.reduce((sum, one) => sum + (one.state === state ? one.records : 0), 0))
+    countText(some.reduce((sum, delivery) => sum + (delivery.state === state ? delivery.records : 0), 0))
   const attempts = [...Map.groupBy(deliveries, ({ deliveryCount }) => deliveryCount)].toSorted(([a], [b]) => a - b)
   return html`<table>
     <caption>

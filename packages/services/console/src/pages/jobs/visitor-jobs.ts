@@ -50,13 +50,13 @@ export class VisitorJobs<J extends Job> {
     const { maxPerVisitor, maxKept } = this.limits
     const entry: Entry<J> = { visitor, name, job, ...this.startTimers(job, () => this.remove(entry)) }
     this.entries.add(entry)
-    const own = [...this.entries].filter((one) => one.visitor === visitor)
+    const own = [...this.entries].filter((other) => other.visitor === visitor)
     for (const oldest of [...own.slice(0, -maxPerVisitor), ...[...this.entries].slice(0, -maxKept)]) this.remove(oldest)
   }
 
   /** Returns the job and resets its timeouts. */
   touch(visitor: Visitor, name: string): J | null {
-    const entry = [...this.entries].find((one) => one.visitor === visitor && one.name === name)
+    const entry = [...this.entries].find((candidate) => candidate.visitor === visitor && candidate.name === name)
     if (entry === undefined) return null
     clearTimeout(entry.stopping)
     clearTimeout(entry.forgetting)
@@ -71,7 +71,7 @@ export class VisitorJobs<J extends Job> {
 
   /** Returns a user's jobs with their names, most recently viewed first. */
   allOf(visitor: Visitor): readonly (readonly [name: string, job: J])[] {
-    const own = [...this.entries].filter((one) => one.visitor === visitor)
+    const own = [...this.entries].filter((entry) => entry.visitor === visitor)
     return own.map(({ name, job }) => [name, job] as const).toReversed()
   }
 

@@ -62,7 +62,7 @@ async function queryNodes({ cluster, snapshot }: PageRequest): Promise<readonly 
 
 function renderHeading(copies: readonly CopyState[]): string {
   if (copies.length === 0) return 'No topic is copied from another cluster.'
-  const countIn = (state: CopyState['state']): number => copies.filter((one) => one.state === state).length
+  const countIn = (state: CopyState['state']): number => copies.filter((mirror) => mirror.state === state).length
   const [stopped, promoted, inStep] = [countIn('stopped'), countIn('promoted'), countIn('in step')]
   if (stopped > 0) return `${pluralize(stopped, 'copy', 'copies')} of ${countText(copies.length)} stopped.`
   if (promoted === copies.length) return 'All copies are promoted.'

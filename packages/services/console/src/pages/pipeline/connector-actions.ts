@@ -115,7 +115,7 @@ export const changeConnector: Change = {
     const path = `/connectors/${encodeURIComponent(connector.name)}`
     const to = connectorUrl(chosen, {
       task: chosen.task?.id ?? null,
-      workers: all.filter((one) => one.connector.name === connector.name).length > 1,
+      workers: all.filter((other) => other.connector.name === connector.name).length > 1,
     })
     if (form['change'] === 'try') {
       const one =

@@ -67,7 +67,7 @@ export function assignLayers({ nodes, edges }: Graph): Layers | null {
     lines.push(...between)
     const through = [start, ...between, end]
     for (const [at, { id }] of through.entries()) {
-      const beside = [through[at - 1], through[at + 1]].flatMap((one) => one?.id ?? [])
+      const beside = [through[at - 1], through[at + 1]].flatMap((neighbor) => neighbor?.id ?? [])
       links.set(id, [...(links.get(id) ?? []), ...beside])
     }
     return { from: start.node, to: end.node, through }

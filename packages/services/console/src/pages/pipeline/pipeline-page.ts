@@ -90,7 +90,7 @@ export function headline(all: readonly Program[], isWhole = true): string {
     first.behindMs !== null && first.behindMs >= 10_000 && !first.tasks.includes('behind')
       ? ` is ${durationText(first.behindMs)} behind`
       : ''
-  return `${first.name}${late}: ${first.tasks}.${!isWhole || all.some((one) => one !== first && one.tone === 'err') ? '' : ' Nothing else has failed.'}`
+  return `${first.name}${late}: ${first.tasks}.${!isWhole || all.some((other) => other !== first && other.tone === 'err') ? '' : ' Nothing else has failed.'}`
 }
 
 /** Formats the totals, such as `5 connectors, 2 stream applications`. */
@@ -179,6 +179,6 @@ function topicsText([first, ...others]: readonly string[]): string {
 function formatRate(names: readonly string[], { topics }: ClusterSnapshot): string {
   const known = names.flatMap((name) => topics.get(name)?.recordsPerSecond ?? [])
   if (known.length === 0) return ''
-  const sum = known.reduce((all, one) => all + one, 0)
+  const sum = known.reduce((all, rate) => all + rate, 0)
   return `${sum > 0 && sum < 1 ? sum.toFixed(1) : countText(Math.round(sum))}/s`
 }

@@ -42,8 +42,8 @@ export function buildPrograms(
   topologies: ReadonlyMap<string, ApplicationTopics>,
 ): readonly Program[] {
   const names = Map.groupBy(connectors, ({ connector }) => connector.name)
-  const found = connectors.map((one) =>
-    connectorProgram(one, snapshot, (names.get(one.connector.name) ?? []).length > 1),
+  const found = connectors.map((entry) =>
+    connectorProgram(entry, snapshot, (names.get(entry.connector.name) ?? []).length > 1),
   )
   const ofConnectors = new Set(connectors.flatMap(({ connector }) => connector.group ?? []))
   const streams = findApplications(snapshot)

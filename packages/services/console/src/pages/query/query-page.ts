@@ -27,7 +27,7 @@ const MAX_CHARACTERS = 5_000
  * The maximum length of the encoded statement, which must fit in a URL. Percent-encoding can make a character nine
  * times as long.
  */
-const MAX_OF_ADDRESS = 10_000
+const MAX_URL_LENGTH = 10_000
 const RUNNING_MS = 500
 
 const queries = new VisitorJobs<QueryJob>({
@@ -191,7 +191,7 @@ async function start(request: ChangeRequest): Promise<ChangeResult> {
     throw new PageError(400, `The statement has more than ${MAX_CHARACTERS} characters.`, 'Use millrace query for it.')
   const run = randomUUID()
   const to = buildUrl(['query'], { sql, max, run })
-  if (to.length > MAX_OF_ADDRESS)
+  if (to.length > MAX_URL_LENGTH)
     throw new PageError(400, 'The statement is too long for the URL of its result.', 'Use millrace query for it.')
   if (!queries.canStart(visitor))
     throw new PageError(

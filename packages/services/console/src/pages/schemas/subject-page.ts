@@ -84,7 +84,7 @@ function chosen(versions: readonly number[], given: string | undefined): number 
 }
 
 function before(versions: readonly number[], version: number): number | null {
-  return versions.find((one) => one < version) ?? null
+  return versions.find((other) => other < version) ?? null
 }
 
 /** Returns a subject's compatibility level, or null if the registry does not report it. */
@@ -158,16 +158,18 @@ interface Shown {
 }
 
 function versionsPane(subject: string, versions: readonly number[], { version, other }: Shown): Markup {
-  const rows = versions.slice(0, MAX_VERSIONS).map((one) => {
-    const compare = buildUrl(['schemas', subject], { version, compare: one })
-    return html`<tr class="${one === version ? 'on' : ''}">
+  const rows = versions.slice(0, MAX_VERSIONS).map((listed) => {
+    const compare = buildUrl(['schemas', subject], { version, compare: listed })
+    return html`<tr class="${listed === version ? 'on' : ''}">
       <th scope="row">
-        <a href="${buildUrl(['schemas', subject], { version: one })}" ${one === version && html`aria-current="true"`}
-          >Version ${one}</a
+        <a
+          href="${buildUrl(['schemas', subject], { version: listed })}"
+          ${listed === version && html`aria-current="true"`}
+          >Version ${listed}</a
         >
       </th>
       <td class="r">
-        ${one === version ? 'shown' : one === other ? 'compared' : html`<a href="${compare}">Compare</a>`}
+        ${listed === version ? 'shown' : listed === other ? 'compared' : html`<a href="${compare}">Compare</a>`}
       </td>
     </tr>`
   })

@@ -105,7 +105,7 @@ function merge(documents: readonly Document[], problems: Problems): ClusterFile 
       if (first === undefined) declared.set(name, spec)
       else problems.add(spec.at, `${name} is already declared in ${locationText(first.at)}. Keep one of them.`)
     }
-    const deleted = new Map(collect((document) => kind && document.delete?.[kind]).map((one) => [one.value, one]))
+    const deleted = new Map(collect((document) => kind && document.delete?.[kind]).map((entry) => [entry.value, entry]))
     checkConflicts({ declared, deleted }, problems)
     return { declared, deleted }
   }

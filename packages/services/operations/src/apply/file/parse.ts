@@ -120,7 +120,7 @@ class Converter {
       if (name.text === '<<' && !name.isQuoted) merged.push(node)
       else entries.set(name.text, node)
     }
-    for (const node of merged.flatMap((one) => (one.type === 'list' ? one.items : [one]))) {
+    for (const node of merged.flatMap((source) => (source.type === 'list' ? source.items : [source]))) {
       if (node.type !== 'map') throw new FileProblem(node.at, 'The merge key << needs a map.')
       for (const [name, value] of node.entries) if (!entries.has(name)) entries.set(name, value)
     }

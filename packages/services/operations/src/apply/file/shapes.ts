@@ -118,7 +118,9 @@ export function list<T>(item: Shape<T>): Shape<readonly T[]> {
       if (isEmpty(node) || isNull(node)) return []
       if (node.type !== 'list')
         throw new FileProblem(node.at, `${key} must be a list. Write [a, b], or begin each item with a dash.`)
-      return node.items.map((one) => context.problems.capture(() => item.read(one, `An item of ${key}`, context)) as T)
+      return node.items.map(
+        (child) => context.problems.capture(() => item.read(child, `An item of ${key}`, context)) as T,
+      )
     },
   }
 }

@@ -33,7 +33,9 @@ export const connectors: Resource<State> = {
       const definitions = (await target.connect({
         path: `${pluginPath(config.get('connector.class'))}/config`,
       })) as readonly { name: string; type: string }[]
-      const passwords = new Set(definitions.filter(({ type }) => type === 'PASSWORD').map((one) => one.name))
+      const passwords = new Set(
+        definitions.filter(({ type }) => type === 'PASSWORD').map((definition) => definition.name),
+      )
       const isHidden = (key: string, value: string): boolean =>
         value.includes(HIDDEN) || isSecretSetting(passwords.has(key) ? 'password' : key, value)
       const settings = sortByName(config).filter(([key]) => key !== 'name')

@@ -17,7 +17,7 @@ export async function readAuthorizerSettings(admin: Admin): Promise<AuthorizerSe
     const settings = new Map((await admin.brokerConfigs(brokers[0]?.id ?? 0)).map(({ name, value }) => [name, value]))
     const allowEveryone = settings.get('allow.everyone.if.no.acl.found')
     return {
-      superUsers: (settings.get('super.users') ?? '').split(';').map((one) => one.trim()),
+      superUsers: (settings.get('super.users') ?? '').split(';').map((user) => user.trim()),
       mayAllowEveryone: allowEveryone !== undefined && allowEveryone?.trim().toLowerCase() !== 'false',
     }
   } catch (error) {

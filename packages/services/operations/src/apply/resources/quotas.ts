@@ -41,15 +41,15 @@ export const quotas: Resource<State> = {
   async export({ admin }, { prefixes }) {
     return [...(await readQuotas(admin)).values()]
       .filter(({ entity }) => owners(entity).some((owner) => hasPrefix(prefixes, owner)))
-      .map((one) => ({
-        ...Object.fromEntries(sortByName(Object.entries(one.entity))),
-        limits: Object.fromEntries(sortByName(Object.entries(one.quotas))),
+      .map((quota) => ({
+        ...Object.fromEntries(sortByName(Object.entries(quota.entity))),
+        limits: Object.fromEntries(sortByName(Object.entries(quota.quotas))),
       }))
   },
 }
 
 async function readQuotas(admin: Admin): Promise<State> {
-  return new Map(sortByName((await admin.quotas.list()).map((one) => [quotaName(one.entity), one] as const)))
+  return new Map(sortByName((await admin.quotas.list()).map((quota) => [quotaName(quota.entity), quota] as const)))
 }
 
 function owners({ user, clientId }: QuotaEntity): readonly string[] {

@@ -48,7 +48,10 @@ export async function readReplicationFactors(
   topics: readonly TopicMetadata[],
 ): Promise<ReadonlyMap<string, ReadonlySet<number>>> {
   const targets = new Map(
-    (await visibleReassignments(admin)).map((one) => [partitionName(one), plannedMove(one, null).to]),
+    (await visibleReassignments(admin)).map((reassignment) => [
+      partitionName(reassignment),
+      plannedMove(reassignment, null).to,
+    ]),
   )
   return new Map(
     topics.map(({ name: topic, partitions }) => [

@@ -120,11 +120,11 @@ export class SchemaComparer {
         type === wanted.type &&
         references.length === wanted.references.length &&
         references.every(({ name, target }) =>
-          wanted.references.some((one) => one.name === name && one.target === target),
+          wanted.references.some((reference) => reference.name === name && reference.target === target),
         ),
     )
     return (
-      candidates.findLast((one) => this.#parse(one).canonical === canonical) ??
+      candidates.findLast((candidate) => this.#parse(candidate).canonical === canonical) ??
       candidates.findLast(({ schema }) => schema === normalized)
     )
   }
@@ -133,9 +133,9 @@ export class SchemaComparer {
   findUnpinned(versions: readonly Version[], wanted: Version, unpinned: ReadonlySet<string>): Version | undefined {
     const variants = new Map<string, Version>()
     return versions.findLast((candidate) => {
-      const references = wanted.references.map((one) => {
-        const used = candidate.references.find(({ name }) => name === one.name)
-        return unpinned.has(one.name) && used?.target.subject === one.target.subject ? used : one
+      const references = wanted.references.map((reference) => {
+        const used = candidate.references.find(({ name }) => name === reference.name)
+        return unpinned.has(reference.name) && used?.target.subject === reference.target.subject ? used : reference
       })
       const key = references.map(({ target }) => target.version).join()
       const variant = getOrInsert(variants, key, () => ({ ...wanted, references }))

@@ -193,13 +193,13 @@ class VersionPlanner {
       version: null,
       type,
       schema,
-      references: references.map((one) => this.#resolve(subject, one)),
+      references: references.map((reference) => this.#resolve(subject, reference)),
     }
     const history = getOrInsert(this.#histories, subject, () => [...stored])
     // Only the subject's last entry tracks the latest version of an unpinned reference. Otherwise each change to the
     // referenced subject would register all entries again.
     const unpinned = new Set(
-      references.filter((one) => (one.version ?? one.entry) === undefined).map(({ name }) => name),
+      references.filter((reference) => (reference.version ?? reference.entry) === undefined).map(({ name }) => name),
     )
     const found =
       (isLast || unpinned.size === 0 ? undefined : comparer.findUnpinned(stored, wanted, unpinned)) ??

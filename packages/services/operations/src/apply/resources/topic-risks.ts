@@ -31,7 +31,7 @@ function olderThan(ms: number): Cutoff {
 function beyondSize(limit: number, { isTiered }: { readonly isTiered: boolean }): Cutoff {
   return async (admin, ranges) => {
     const replicas = (await describeLogDirs(admin))
-      .flatMap((one) => one.replicas)
+      .flatMap((logDir) => logDir.replicas)
       .filter(({ topic }) => topic === ranges[0]?.topic)
     const sizes = new Map(replicas.sort((a, b) => a.bytes - b.bytes).map(({ partition, bytes }) => [partition, bytes]))
     const localStarts = isTiered ? await REMOTE_ONLY(admin, ranges) : []
@@ -57,7 +57,11 @@ function dataLoss({ name, partitions }: TopicMetadata, message: string, cutoff: 
         admin.partitionOffsets(all, 'earliest'),
         admin.partitionOffsets(all, 'latest'),
       ])
-      const ranges = all.map((one, at) => ({ ...one, start: starts[at] ?? Number.NaN, end: ends[at] ?? Number.NaN }))
+      const ranges = all.map((topicPartition, at) => ({
+        ...topicPartition,
+        start: starts[at] ?? Number.NaN,
+        end: ends[at] ?? Number.NaN,
+      }))
       const kept = await cutoff(admin, ranges)
       const records = sum(ranges.map(({ start }, at) => Math.max(0, (kept[at] as number) - start)))
       return Number.isNaN(records) ? null : records

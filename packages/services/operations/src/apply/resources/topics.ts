@@ -181,7 +181,7 @@ function impliedTopics({ applications }: ClusterFile): (name: string) => boolean
   const streams = applications.filter(({ kind }) => kind === 'streams').map(({ name }) => `${name}-`.replace('*-', ''))
   const creatable = applications
     .filter(({ kind }) => kind !== 'streams')
-    .flatMap((one) => aclsFor(one))
+    .flatMap((application) => aclsFor(application))
     .filter(({ operation }) => operation === 'create')
   return (name) =>
     isSystemTopic(name) ||

@@ -74,14 +74,16 @@ function planPasswords(existing: State, planning: Planning): void {
   for (const [name, { at, password, mechanisms: listed = [] }] of file.users.declared) {
     const current = existing.get(name) ?? []
     const wanted = listed.length > 0 ? listed : MECHANISMS
-    foundFields(name, { existing: current.filter((one) => !wanted.includes(one)) })
+    foundFields(name, { existing: current.filter((mechanism) => !wanted.includes(mechanism)) })
     // Never rewrite the current user's password, or this client could not open its next connection.
     const isSelf = principal === `User:${name}`
     if (updateSecrets && isSelf)
       warn(`The password of ${name}, who applies the file, is not rewritten. Use millrace user add.`)
     // A rotation includes unlisted mechanisms, or the old password would still work.
-    const mechanisms = MECHANISMS.filter((one) =>
-      current.includes(one) ? (updateSecrets || rotatePasswords.includes(name)) && !isSelf : wanted.includes(one),
+    const mechanisms = MECHANISMS.filter((mechanism) =>
+      current.includes(mechanism)
+        ? (updateSecrets || rotatePasswords.includes(name)) && !isSelf
+        : wanted.includes(mechanism),
     )
     if (mechanisms.length === 0) continue
     add({
@@ -89,7 +91,11 @@ function planPasswords(existing: State, planning: Planning): void {
       at,
       action: current.length > 0 ? 'update' : 'create',
       phase: 'set passwords',
-      fields: mechanisms.map((one) => ({ name: one, from: current.includes(one) ? HIDDEN : null, to: HIDDEN })),
+      fields: mechanisms.map((mechanism) => ({
+        name: mechanism,
+        from: current.includes(mechanism) ? HIDDEN : null,
+        to: HIDDEN,
+      })),
       operation: SET,
       item: { user: name, mechanisms, password },
       secrets: [password],

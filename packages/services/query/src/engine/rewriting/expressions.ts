@@ -275,8 +275,8 @@ export class ExpressionRewriter {
     const column = findOwnColumn(cursor.since(start))
     cursor.expect(')')
     context.constructs.add(name)
-    const values = given.map((one, at) =>
-      at === 0 ? onlyJson(one) : pathInto(given[0] as Term, one, context.names).sql,
+    const values = given.map((argument, at) =>
+      at === 0 ? onlyJson(argument) : pathInto(given[0] as Term, argument, context.names).sql,
     )
     // Convert JSON null to SQL null. Otherwise SQLite would return one row for a list that is null.
     if (name.endsWith('each')) values[0] = `iif(json_type(${values.join()}) = 'null', null, ${values[0]})`
@@ -294,8 +294,8 @@ export class ExpressionRewriter {
     const start = context.grouping.position
     const isDistinct = !cursor.accept('all') && cursor.accept('distinct')
     const given = cursor.word() === '*' || QUERY.test(cursor.word()) ? [] : this.values()
-    const values = given.map((one, at) =>
-      at > 0 && READS_JSON.test(name) ? pathInto(given[0] as Term, one, context.names) : one,
+    const values = given.map((argument, at) =>
+      at > 0 && READS_JSON.test(name) ? pathInto(given[0] as Term, argument, context.names) : argument,
     )
     const rest = context.clauses()
     cursor.expect(')')
@@ -345,7 +345,7 @@ function pathInto(json: Term, path: Term, names: ShownNames): Term {
   if (steps?.some((step) => typeof step === 'string' && names.has(step)) !== true) return path
   const written = toLiteral(steps)
   const choices = [...new Set([written, ...pathVariants(steps, names).map(toLiteral)])].map(
-    (one) => `when json_type(${onlyJson(json)}, ${one}) notnull then ${one}`,
+    (variant) => `when json_type(${onlyJson(json)}, ${variant}) notnull then ${variant}`,
   )
   return { sql: `(case ${choices.join(' ')} else ${written} end)${collation}` }
 }
@@ -355,7 +355,7 @@ function pathVariants(steps: FieldPath, names: ShownNames): readonly FieldPath[]
   let paths: readonly FieldPath[] = [[]]
   for (const step of steps) {
     const spellings = [...((typeof step === 'string' ? names.get(step) : undefined) ?? []), step]
-    paths = paths.flatMap((path) => spellings.map((one) => [...path, one])).slice(0, MAX_SPELLINGS)
+    paths = paths.flatMap((path) => spellings.map((spelling) => [...path, spelling])).slice(0, MAX_SPELLINGS)
   }
   return paths
 }

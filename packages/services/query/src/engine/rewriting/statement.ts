@@ -298,9 +298,11 @@ function columnOfCompound(term: Term, { first }: Query): string | null {
   const items = first ?? []
   const item = /^\d+$/.test(term.literal ?? '')
     ? itemAt(items, term.literal as string)
-    : items.find((one) => one !== null && (one.name === term.column || one.term.sql === term.sql))
+    : items.find(
+        (candidate) => candidate !== null && (candidate.name === term.column || candidate.term.sql === term.sql),
+      )
   if (item === undefined || item === null) return items.includes(null) ? (term.column ?? null) : null
-  return items.find((one) => one?.name === item.name) === item ? item.name : null
+  return items.find((candidate) => candidate?.name === item.name) === item ? item.name : null
 }
 
 export function quoteIdentifier(name: string): string {

@@ -58,7 +58,7 @@ function isPlainText({ literal }: Term): boolean {
 /** Whether an expression that returns one of `results` yields JSON, as `coalesce(value->'tags', '[]')` does. */
 export function givesJson(results: readonly Term[]): boolean {
   const others = results.filter(({ isJson }) => isJson !== true)
-  return others.length < results.length && others.every((one) => one.literal !== undefined && !isPlainText(one))
+  return others.length < results.length && others.every((term) => term.literal !== undefined && !isPlainText(term))
 }
 
 /**
@@ -113,7 +113,7 @@ export function arithmeticSql(a: Term, operator: ArithmeticOperator, b: Term): s
  * merge.
  */
 export function concatSql(a: Term, b: Term): string {
-  const hasText = [a, b].some((one) => one.isConcatenation === true || one.isField === true || isPlainText(one))
+  const hasText = [a, b].some((term) => term.isConcatenation === true || term.isField === true || isPlainText(term))
   if ((a.isJson === true || b.isJson === true) && !hasText)
     throw new RefusedExpression(
       '|| does not join the JSON that -> gives. Use ->> to join text, or json_patch to merge objects.',
@@ -168,12 +168,12 @@ const MAX_COMPARED = 8
 export function inList(term: Term, list: readonly Term[]): string {
   const [first, second] = list
   if (first === undefined) return '0'
-  for (const one of list) checkComparable(term, one)
+  for (const item of list) checkComparable(term, item)
   if (first.isQuery === true && second === undefined) return inQuery(term, `select * from ${first.sql}`)
   if (isRandom(term)) return `((${term.sql}) in (${list.map(({ sql }) => sql).join(', ')}))`
   if (list.length > MAX_COMPARED && list.every(({ literal }) => literal !== undefined))
     return inQuery(term, `values ${list.map(({ literal }) => `(${literal})`).join()}`)
-  return `(${list.map((one) => comparisonSql(term, '=', one)).join(' or ')})`
+  return `(${list.map((item) => comparisonSql(term, '=', item)).join(' or ')})`
 }
 
 export function inQuery(term: Term, query: string): string {
@@ -245,7 +245,7 @@ const WRITES_JSON = /^jsonb?_(?:array|object|group_array|group_object|insert|rep
 export function selectorCallSql({ name, values }: Call, result: (term: Term) => string): string | null {
   if (name === 'coalesce' || name === 'ifnull') return `${name}(${values.map(result).join()})`
   if (name === 'iif' || name === 'if')
-    return `iif(${values.map((one, at) => (at % 2 === 0 && at < values.length - 1 ? asCondition(one) : result(one))).join()})`
+    return `iif(${values.map((term, at) => (at % 2 === 0 && at < values.length - 1 ? asCondition(term) : result(term))).join()})`
   const [first, second] = values
   if (name !== 'nullif' || first === undefined || second === undefined || isRandom(first)) return null
   return `iif(${comparisonSql(first, '=', second)}, null, ${result(first)})`

@@ -53,7 +53,7 @@ class ProtoFile {
     if (kind === 1) return this.field(this.map(shape))
     if (kind === 2) {
       const choices = [this.field(shape), this.field(shapeOf())]
-      const text = `oneof choice_${draws.next()} { ${choices.map((one) => one.text).join(' ')} }`
+      const text = `oneof choice_${draws.next()} { ${choices.map((choice) => choice.text).join(' ')} }`
       return { text, draw: () => draws.pick(choices).draw() }
     }
     const field = this.field(kind === 3 ? { type: `optional ${type}`, draw } : shape)

@@ -92,7 +92,7 @@ function compareRecords(types: Comparison<AvroType>, reader: RecordType, writer:
 export function matchWriterFields(reader: RecordType, writer: RecordType): readonly (Field | undefined)[] {
   const written = new Map(writer.fields.map((field) => [field.name, field]))
   return reader.fields.map(({ name, aliases }) =>
-    [name, ...aliases].map((one) => written.get(one)).find((one) => one !== undefined),
+    [name, ...aliases].map((candidate) => written.get(candidate)).find((field) => field !== undefined),
   )
 }
 

@@ -114,12 +114,12 @@ export class PartBuilder {
       const isSealed = UNEVALUATED.some((keyword) => keyword in schema)
       if (!this.isExact || (signs.length === 0 && !isSealed))
         return signs.map(([type]) => this.ofType(type, schema, location))
-      return [{ kind: 'anyOf', parts: TYPES.map((one) => this.ofType(one, schema, location)) }]
+      return [{ kind: 'anyOf', parts: TYPES.map((typeName) => this.ofType(typeName, schema, location)) }]
     }
     // `nullable` is an OpenAPI keyword, which ajv supports.
     const types = this.isExact && schema['nullable'] === true ? [type, 'null'].flat() : type
     if (!Array.isArray(types)) return [this.ofType(types, schema, location)]
-    return [{ kind: 'anyOf', parts: Array.from(new Set(types), (one) => this.ofType(one, schema, location)) }]
+    return [{ kind: 'anyOf', parts: Array.from(new Set(types), (typeName) => this.ofType(typeName, schema, location)) }]
   }
 
   private ofType(type: unknown, schema: Json, location: SchemaLocation): Part {
@@ -157,7 +157,7 @@ export class PartBuilder {
   private readCombinations(schema: Json, location: SchemaLocation): readonly Part[] {
     const parts: Part[] = COMBINATIONS.filter((kind) => kind in schema).map((kind) => ({
       kind,
-      parts: list(schema, kind).map((one) => this.part({ ...location, schema: one })),
+      parts: list(schema, kind).map((branch) => this.part({ ...location, schema: branch })),
     }))
     if ('not' in schema) parts.push({ kind: 'not', part: this.part({ ...location, schema: schema['not'] }) })
     return parts
@@ -168,10 +168,10 @@ export class PartBuilder {
     const uncompared = Object.entries(UNCOMPARED)
       .filter(([keyword]) => keyword in schema)
       .map(([keyword, { schemas, values }]) => {
-        const parts = schemas.map((one) => this.optional(schema[one], location))
+        const parts = schemas.map((key) => this.optional(schema[key], location))
         return condition(
           keyword,
-          values.map((one) => schema[one] ?? null),
+          values.map((key) => schema[key] ?? null),
           parts,
         )
       })
@@ -234,7 +234,7 @@ export class PartBuilder {
       kind: 'arrays',
       limits: readLimits(schema, OF_ARRAYS),
       unique: schema['uniqueItems'] === true,
-      first: first.map((one) => this.part({ ...location, schema: one })),
+      first: first.map((item) => this.part({ ...location, schema: item })),
       others: this.optional(isOld ? additionalItems : items, location),
       keyword: isOld || Array.isArray(prefixItems) || typeof items === 'boolean' ? 'additionalItems' : 'items',
     }
@@ -274,7 +274,7 @@ export function checkReferences(root: Part): void {
   for (let part = open.pop(); part !== undefined; part = open.pop()) {
     if (seen.has(part)) continue
     seen.add(part)
-    for (const one of within(part)) open.push(one)
+    for (const child of within(part)) open.push(child)
   }
 }
 
@@ -333,7 +333,7 @@ function object(schema: Json, keyword: string): Json {
 function readStrings(value: unknown, keyword: string): readonly string[] {
   // Before draft 4, `required` was a boolean on the property itself.
   if (typeof value === 'boolean') return []
-  if (!Array.isArray(value) || !value.every((one) => typeof one === 'string'))
+  if (!Array.isArray(value) || !value.every((item) => typeof item === 'string'))
     throw new InvalidSchema(`"${keyword}" of a JSON schema must be an array of names`)
   return value
 }

@@ -118,12 +118,12 @@ function compareBranches(
     readers.push((next + step) % read.length)
   }
   if (reader.kind !== 'oneOf') return NONE
-  const overlapping = read.findIndex((one, at) => {
+  const overlapping = read.findIndex((candidate, at) => {
     const own = branches[readers.indexOf(at)]
     // A branch that was exclusive for the writer and has not been widened cannot overlap the others.
-    if (isExclusive && own !== undefined && allows(own, one)) return false
-    if (within !== undefined && areDisjoint(comparison, within, one)) return false
-    return branches.some((branch, index) => readers[index] !== at && !areDisjoint(comparison, branch, one))
+    if (isExclusive && own !== undefined && allows(own, candidate)) return false
+    if (within !== undefined && areDisjoint(comparison, within, candidate)) return false
+    return branches.some((branch, index) => readers[index] !== at && !areDisjoint(comparison, branch, candidate))
   })
   if (overlapping < 0) return NONE
   const what =

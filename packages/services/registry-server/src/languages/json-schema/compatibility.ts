@@ -55,7 +55,7 @@ function compareCondition(
   const isSame = (one: Part, other: Part | undefined): boolean =>
     other !== undefined && compare(comparison, one, other, at).length + compare(comparison, other, one, at).length === 0
   const hasKeyword = writer.kind === 'condition' && writer.keyword === keyword && writer.text === text
-  if (hasKeyword && schemas.every((one, index) => isSame(one, writer.schemas[index]))) return NONE
+  if (hasKeyword && schemas.every((schema, index) => isSame(schema, writer.schemas[index]))) return NONE
   return [
     problem(
       'CONDITION_CHANGED',
@@ -88,7 +88,7 @@ function fits(comparison: PartComparison, value: unknown, part: Part): boolean {
     case 'numbers':
       return isNumber(value, part.whole) && part.multipleOf === null && isWithout(part.limits)
     case 'anyOf':
-      return part.parts.some((one) => fits(comparison, value, one))
+      return part.parts.some((branch) => fits(comparison, value, branch))
     default:
       return false
   }

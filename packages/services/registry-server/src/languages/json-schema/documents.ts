@@ -67,12 +67,12 @@ export function idOf(schema: unknown): string | null {
 }
 
 /** The maximum length of a URI. Resolving references against a very long base URI is slow. */
-const MAX_IN_URI = 4000
+const MAX_URI_LENGTH = 4000
 
 export function absolute(reference: string, base: string): string {
   if (reference === '') return base
   const uri = URL.parse(reference, base)?.href ?? reference
-  return uri.length > MAX_IN_URI ? base : uri
+  return uri.length > MAX_URI_LENGTH ? base : uri
 }
 
 function withoutFragment(uri: string): string {

@@ -97,7 +97,9 @@ export function propertySchemas(
   const own = properties.get(name)
   if (own !== undefined) return [own]
   const verdicts = Array.from(patterns.keys(), (pattern) => matches(comparison, pattern, name))
-  return verdicts.every((one) => one === false) ? [others] : [...patterns.values()].filter((_, at) => verdicts[at])
+  return verdicts.every((verdict) => verdict === false)
+    ? [others]
+    : [...patterns.values()].filter((_, at) => verdicts[at])
 }
 
 /** The maximum length of a pattern in characters, and its maximum `patternCost`. */
@@ -171,10 +173,10 @@ function compareDependencies(
   const found: Problems[] = []
   for (const [name, needed] of reader.needs) {
     const before = writer.needs.get(name)
-    const added = [...needed].filter((one) => before?.has(one) !== true)
+    const added = [...needed].filter((property) => before?.has(property) !== true)
     comparison.countLookups(needed.size)
     if (added.length === 0) continue
-    const isExtended = before !== undefined && [...before].every((one) => needed.has(one))
+    const isExtended = before !== undefined && [...before].every((property) => needed.has(property))
     const type = before === undefined ? 'ADDED' : isExtended ? 'EXTENDED' : 'CHANGED'
     const what = `with the property ${name} the reader also requires ${added.slice(0, 10).join(', ')}`
     found.push([problem(`DEPENDENCY_ARRAY_${type}`, `${path}/dependencies/${name}`, what)])

@@ -11,7 +11,7 @@ export function areDisjoint(comparison: PartComparison, some: Part, other: Part,
   const [a, b] = [dereference(some), dereference(other)]
   if ([a.kind, b.kind].some((kind) => kind === 'nothing' || kind === 'elsewhere')) return true
   if (depth >= MAX_DEPTH) return false
-  const inner = (one: Part, another: Part): boolean => areDisjoint(comparison, one, another, depth + 1)
+  const inner = (part: Part, another: Part): boolean => areDisjoint(comparison, part, another, depth + 1)
   for (const [one, another] of [
     [a, b],
     [b, a],
@@ -37,7 +37,7 @@ function differInProperty(
 ): boolean {
   return [...a.required, ...b.required].some((name) => {
     const others = propertySchemas(comparison, b, name)
-    return propertySchemas(comparison, a, name).some((one) => others.some((other) => inner(one, other)))
+    return propertySchemas(comparison, a, name).some((part) => others.some((other) => inner(part, other)))
   })
 }
 

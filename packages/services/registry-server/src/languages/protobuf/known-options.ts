@@ -34,10 +34,10 @@ function set(message: Record<string, unknown>, type: Type, path: readonly string
     message[name] = inner
     return
   }
-  const values = (value.kind === 'list' ? value.values : [value]).map((one) => convertValue(field, one))
-  const fitting = values.filter((one) => one !== undefined)
+  const values = (value.kind === 'list' ? value.values : [value]).map((item) => convertValue(field, item))
+  const fitting = values.filter((item) => item !== undefined)
   // A repeated option may be set several times.
-  if (field.repeated) for (const one of fitting) ((message[name] ??= []) as unknown[]).push(one)
+  if (field.repeated) for (const item of fitting) ((message[name] ??= []) as unknown[]).push(item)
   else if (fitting.length > 0) message[name] = fitting.at(-1)
 }
 

@@ -55,7 +55,7 @@ class Compiler {
   file(): object {
     const { file } = this.schema
     const positions = (kind: string): number[] =>
-      file.imports.flatMap((one, index) => (one.kind === kind ? [index] : []))
+      file.imports.flatMap((imported, index) => (imported.kind === kind ? [index] : []))
     return {
       name: 'default',
       ...(file.package === '' ? {} : { package: file.package }),
@@ -76,8 +76,8 @@ class Compiler {
     const fields = this.fieldsWithOneofs(message)
     const nestedType = fields.flatMap(({ field }) => this.declaredBy(field, scope))
     // Records identify a message by index, so restore the position that it has in the producer's file.
-    for (const one of messages(message))
-      nestedType.splice(notedIndex(one) ?? nestedType.length, 0, this.message(one, scope))
+    for (const child of messages(message))
+      nestedType.splice(notedIndex(child) ?? nestedType.length, 0, this.message(child, scope))
     return {
       name: message.name,
       field: fields.map(({ field, oneof }) => ({ ...this.field(field, scope), ...oneof })),
@@ -111,7 +111,7 @@ class Compiler {
       fields.map((field) => ({ field, oneof: { oneofIndex } })),
     )
     const isGroup = ({ field }: FieldWithOneof): boolean => field.group !== null
-    return [...alone.filter((one) => !isGroup(one)), ...inOneofs, ...alone.filter(isGroup)]
+    return [...alone.filter((entry) => !isGroup(entry)), ...inOneofs, ...alone.filter(isGroup)]
   }
 
   private field(field: Field, scope: string): IFieldDescriptorProto {

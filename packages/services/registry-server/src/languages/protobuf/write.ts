@@ -54,10 +54,13 @@ export function writeLegacyProto(file: ProtoFile): string {
 function estimateIndentation(part: unknown, level: number): number {
   if (typeof part !== 'object' || part === null) return 0
   if (Array.isArray(part))
-    return part.reduce((sum: number, one: unknown) => sum + 2 * (level + 1) + estimateIndentation(one, level + 1), 0)
+    return part.reduce(
+      (sum: number, child: unknown) => sum + 2 * (level + 1) + estimateIndentation(child, level + 1),
+      0,
+    )
   const { comment = '' } = part as { readonly comment?: string }
   const own = 2 * level * (comment.match(/[\n\r\u2028\u2029]/g)?.length ?? 0)
-  return Object.values(part).reduce((sum: number, one: unknown) => sum + estimateIndentation(one, level), own)
+  return Object.values(part).reduce((sum: number, child: unknown) => sum + estimateIndentation(child, level), own)
 }
 
 /** Formats declarations with a blank line before them. */

@@ -101,10 +101,11 @@ export class ReadCheck {
         return (ends.has(offset) || offset <= deletedBelow) && (!hasRemote || offset >= this.localStart)
       case SPECIAL_TIMES.maxTimestamp: {
         // As in Kafka, the result is empty while the record with the highest timestamp is uncommitted.
-        const max = offset < 0 ? Math.max(...content.writtenFrom(this.end).map((one) => one.maxTimestamp)) : timestamp
+        const max =
+          offset < 0 ? Math.max(...content.writtenFrom(this.end).map((batch) => batch.maxTimestamp)) : timestamp
         return (
           this.isRecord(offset, timestamp) &&
-          [...content.records(deletedBelow, this.end)].every((one) => one.timestamp <= max)
+          [...content.records(deletedBelow, this.end)].every((record) => record.timestamp <= max)
         )
       }
       default:
@@ -112,7 +113,7 @@ export class ReadCheck {
         return (
           this.isRecord(offset, timestamp) &&
           (offset < 0 || timestamp >= time) &&
-          [...content.records(deletedBelow, offset < 0 ? this.end : offset)].every((one) => one.timestamp < time)
+          [...content.records(deletedBelow, offset < 0 ? this.end : offset)].every((record) => record.timestamp < time)
         )
     }
   }
@@ -122,7 +123,7 @@ export class ReadCheck {
     if (offset < 0) return true
     this.exists(offset, 'a search')
     const [batch] = this.model.content.between(offset)
-    return (batch?.records.find((one) => one.offset === offset)?.timestamp ?? batch?.maxTimestamp) === timestamp
+    return (batch?.records.find((record) => record.offset === offset)?.timestamp ?? batch?.maxTimestamp) === timestamp
   }
 
   private checkIsolation(answer: FetchedPartition, from: number): void {

@@ -208,7 +208,7 @@ export class TierModel {
           : 'remote records deleted by request',
       )
     this.segments = segments
-    this.keys = new Set([{ name }, ...manifest.pages, ...segments].map((one) => objectKey(log.state, one.name)))
+    this.keys = new Set([{ name }, ...manifest.pages, ...segments].map((entry) => objectKey(log.state, entry.name)))
   }
 
   private checkSegment({ name, baseOffset, endOffset, bytes }: RemoteSegment): void {

@@ -50,7 +50,7 @@ export function withoutAcceptedLoss(
   const offsetsLostUs = [...losses].filter(([name]) => name.startsWith(`${OFFSETS_TOPIC}-`)).map(([, atUs]) => atUs)
   const offsetsLost = offsetsLostUs.length > 0
   return history.flatMap((operation) => {
-    if (operation.kind === 'claim') return [ofItsTime(operation, offsetsLostUs)]
+    if (operation.kind === 'claim') return [scopeClaimToLoss(operation, offsetsLostUs)]
     const lostUs = losses.get(`${operation.topic}-${operation.partition}`) ?? Number.NEGATIVE_INFINITY
     if (ofGroup(operation) && offsetsLost) return []
     if (lostUs >= 0 && (ofGroup(operation) || operation.asked === 'epoch-end')) return []
@@ -73,7 +73,7 @@ function ofGroup({ kind }: Operation): boolean {
 }
 
 /** Separates claims made before and after a loss of group state, because generations then restart at 1. */
-function ofItsTime(claim: Operation, offsetsLostUs: readonly number[]): Operation {
+function scopeClaimToLoss(claim: Operation, offsetsLostUs: readonly number[]): Operation {
   const losses = offsetsLostUs.filter((atUs) => atUs < claim.endedUs).length
   return losses === 0 ? claim : { ...claim, group: `${claim.group} after ${losses} losses` }
 }

@@ -30,7 +30,10 @@ export function formatProperties(
     'process.roles': roles.join(','),
     'node.id': String(id),
     'controller.quorum.voters': plan.nodes
-      .filter((one) => one.controller && (changes.areComplete || (plan.initialVoters?.includes(one.id) ?? true)))
+      .filter(
+        (candidate) =>
+          candidate.controller && (changes.areComplete || (plan.initialVoters?.includes(candidate.id) ?? true)),
+      )
       .map((voter) => `${voter.id}@${hostOf(voter.id)}:${changes.controllerPort(voter.id)}`)
       .join(','),
     listeners: listeners.join(','),

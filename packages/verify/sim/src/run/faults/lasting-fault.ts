@@ -10,7 +10,7 @@ const S = 1_000_000
 const FOR_EVER_US = 86_400 * S
 
 /** The fault kinds after which a node may legitimately stop itself. */
-const OF_FAILED_CALLS: readonly LastingKind[] = ['syncs-fail', 'disk-full']
+const FATAL_KINDS: readonly LastingKind[] = ['syncs-fail', 'disk-full']
 
 export interface FaultDeps {
   readonly plan: Pick<LastingPlan, 'kind' | 'restarts' | 'sparesController'>
@@ -42,7 +42,7 @@ export class LastingFault {
 
   /** Whether the fault allows this node to stop itself. */
   mayEnd(node: SimNode): boolean {
-    return node === this.victim && OF_FAILED_CALLS.includes(this.deps.plan.kind)
+    return node === this.victim && FATAL_KINDS.includes(this.deps.plan.kind)
   }
 
   inject(): void {
@@ -116,7 +116,7 @@ export class LastingFault {
   private corruptSegment(how: 'unreadable' | 'shortened'): void {
     const { running, machine } = this.victim
     const replicas = [...(running?.broker?.inspection.replicas() ?? [])]
-    const led = replicas.find((one) => one.topic === ORDERS.name && one.machine.role === 'leader')
+    const led = replicas.find((replica) => replica.topic === ORDERS.name && replica.machine.role === 'leader')
     const path = led?.log.inspection.segments[0]?.logPath ?? ''
     assert(machine.storage.corrupt(path, how), `${machine.host} has no file ${path}`)
   }

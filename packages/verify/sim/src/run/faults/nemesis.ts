@@ -97,7 +97,8 @@ export class Nemesis {
     const isMissed = action.kind === 'unmount' && plan.mounts !== undefined
     // The files of the journal may be inconsistent in a backup that was made file by file.
     const isMixed = action.kind === 'restore' && action.copyUs !== undefined
-    if ((OF_THE_DISK.includes(action.kind) || isMissed || isMixed) && 'node' in action) this.touched.add(action.node)
+    if ((DISK_FAULT_KINDS.includes(action.kind) || isMissed || isMixed) && 'node' in action)
+      this.touched.add(action.node)
     this.done.set(action.kind, (this.done.get(action.kind) ?? 0) + 1)
     trace(describeAction(action))
   }
@@ -212,7 +213,7 @@ export class Nemesis {
 const HANGING_MEAN_US = 4_000
 
 /** Faults after which a node may take its disk out of service. */
-const OF_THE_DISK: readonly ActionKind[] = ['wipe', 'damage', 'io-error', 'disk-full', 'dead-directory']
+const DISK_FAULT_KINDS: readonly ActionKind[] = ['wipe', 'damage', 'io-error', 'disk-full', 'dead-directory']
 
 /** Calls `act` for every node, without short-circuiting. Returns true if any call had an effect. */
 function some(nodes: readonly number[], act: (id: number) => boolean): boolean {

@@ -21,7 +21,9 @@ export class Drains {
   /** Whether the remaining brokers can satisfy every partition's replication factor. */
   mayLeave(id: number, image: ClusterImage): boolean {
     const others = [...image.brokers.keys()].filter((other) => other !== id && !this.leaving.has(other)).length
-    const factors = [...image.topics.values()].flatMap(({ partitions }) => partitions.map((one) => one.replicas.length))
+    const factors = [...image.topics.values()].flatMap(({ partitions }) =>
+      partitions.map((partition) => partition.replicas.length),
+    )
     return image.brokers.has(id) && !this.leaving.has(id) && factors.every((factor) => factor <= others)
   }
 
@@ -66,10 +68,12 @@ export class Drains {
 
   private move(partition: PartitionImage, id: number, { brokers }: ClusterImage): AdminRequest | null {
     const { topic, replicas } = partition
-    const others = [...brokers.values()].filter((one) => !replicas.includes(one.id) && !this.leaving.has(one.id))
+    const others = [...brokers.values()].filter(
+      (candidate) => !replicas.includes(candidate.id) && !this.leaving.has(candidate.id),
+    )
     const target = others.find(({ fenced }) => !fenced) ?? others[0]
     if (target === undefined) return null
-    const wanted = replicas.map((one) => (one === id ? target.id : one))
+    const wanted = replicas.map((replica) => (replica === id ? target.id : replica))
     const topics = [{ name: topic, partitions: [{ partitionIndex: partition.partition, replicas: wanted }] }]
     return adminRequest(AlterPartitionReassignmentsApi, {
       timeoutMs: TIMEOUT_MS,

@@ -88,7 +88,7 @@ export class Membership {
   private nextChange({ status: { voters } }: Controller): AdminRequest | null {
     for (const { id, machine, running } of this.deps.cluster.nodes) {
       if (!machine.config.controller) continue
-      const voter = voters.find((one) => one.id === id)
+      const voter = voters.find((candidate) => candidate.id === id)
       const self = running?.controller?.raft?.self
       if (this.removed.has(id) && voter !== undefined) return removal(voter)
       if (this.removed.has(id)) continue

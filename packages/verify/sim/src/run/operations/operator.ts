@@ -33,12 +33,12 @@ export class Operator {
     const { nodes, mayForce, elect } = this.deps
     const still = new Map<string, number>()
     for (const topic of activeController(nodes)?.image.topics.values() ?? [])
-      for (const one of topic.partitions) {
-        if (!needsUncleanElection(one) || !mayForce(one)) continue
-        const key = `${one.topicId}-${one.partition}`
+      for (const state of topic.partitions) {
+        if (!needsUncleanElection(state) || !mayForce(state)) continue
+        const key = `${state.topicId}-${state.partition}`
         const sinceUs = this.waiting.get(key) ?? nowUs
         const due = nowUs - sinceUs >= ELECT_AFTER_US
-        if (due) elect(one.topic, one.partition)
+        if (due) elect(state.topic, state.partition)
         still.set(key, due ? nowUs : sinceUs)
       }
     this.waiting = still

@@ -27,7 +27,7 @@ type Variation = (plan: Plan) => Plan
 const S = 1_000_000
 
 /** The variations of random plans, each with the percentage of plans that it applies to. */
-const OF_RANDOM_PLANS: readonly (readonly [percent: number, Variation])[] = [
+const RANDOM_PLAN_VARIATIONS: readonly (readonly [percent: number, Variation])[] = [
   [30, withDrawnNames],
   [30, withForeignFiles],
   [50, withSlowBackups],
@@ -46,7 +46,7 @@ const DISK_BASES: readonly Variation[] = [
 ]
 
 /** How each scenario changes the plan, apart from its faults. */
-const OF_SCENARIOS: Partial<Record<ScenarioName, Variation>> = {
+const SCENARIO_VARIATIONS: Partial<Record<ScenarioName, Variation>> = {
   migration: withMigration,
   'real-clients': withPrograms,
   consumers: withConsumers,
@@ -118,9 +118,12 @@ export function scenarioOfMixed(seed: number): ScenarioName | undefined {
  * the plan.
  */
 export function applyVariations(plan: Plan, scenario?: ScenarioName): Plan {
-  if (scenario !== undefined) return OF_SCENARIOS[scenario]?.(plan) ?? plan
+  if (scenario !== undefined) return SCENARIO_VARIATIONS[scenario]?.(plan) ?? plan
   const draw = new Draw(new SeededRandom(`variations/${plan.seed}`))
-  return OF_RANDOM_PLANS.reduce((before, [percent, vary]) => (draw.chance(percent) ? vary(before) : before), plan)
+  return RANDOM_PLAN_VARIATIONS.reduce(
+    (before, [percent, vary]) => (draw.chance(percent) ? vary(before) : before),
+    plan,
+  )
 }
 
 /**

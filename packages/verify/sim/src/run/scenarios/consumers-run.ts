@@ -210,7 +210,7 @@ export class ConsumersRun {
     const { writer, context } = this
     const uncommitted = async (): Promise<string | null> => {
       const committed = await writer.committed()
-      const log = context.logs.living.find((one) => (one.due.at(-1)?.offset ?? -1) >= committed(one))
+      const log = context.logs.living.find((candidate) => (candidate.due.at(-1)?.offset ?? -1) >= committed(candidate))
       return log === undefined ? null : `the group has committed only ${committed(log)} for ${log.name}`
     }
     const untilUs = this.nowUs + CATCH_UP_US
@@ -227,7 +227,7 @@ export class ConsumersRun {
     const inTransactions = plan.members[0]?.reads === 'transactions'
     for (const log of context.logs.living)
       for (const record of log.due) {
-        const count = results.filter((one) => one === record).length
+        const count = results.filter((result) => result === record).length
         const what = `${log.name}@${record.offset} is committed, and is ${count} times in the results`
         const isSkipped = record.schema === 'unknown' && plan.members.some(({ loadsFormat }) => loadsFormat)
         if (count === 0 && (inTransactions ? !isSkipped : record.outcome === 'given-up'))
@@ -265,7 +265,9 @@ export class ConsumersRun {
 
   private handled(counts: (log: Log) => boolean, limitUs: number): Promise<void> {
     const why = (): string | null => {
-      const log = this.context.logs.living.find((one) => counts(one) && Number.isFinite(one.firstOpen))
+      const log = this.context.logs.living.find(
+        (candidate) => counts(candidate) && Number.isFinite(candidate.firstOpen),
+      )
       return log === undefined
         ? null
         : `${log.name}@${log.firstOpen} is not handled in the phase "${this.context.phase}"`

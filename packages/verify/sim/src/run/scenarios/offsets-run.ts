@@ -67,7 +67,7 @@ export class OffsetsRun implements ScenarioRun {
   private async isolate(host: string): Promise<void> {
     const { cluster, network, driver, trace } = this.deps
     trace.add('nemesis', `${host} is cut off from the other nodes`)
-    for (const other of cluster.nodes.map(({ id }) => hostOf(id)).filter((one) => one !== host)) {
+    for (const other of cluster.nodes.map(({ id }) => hostOf(id)).filter((name) => name !== host)) {
       network.cut(host, other)
       network.cut(other, host)
     }

@@ -137,7 +137,7 @@ export class SchedulesRun implements ScenarioRun, PartitionObserver {
   /** Cuts a node off from the others, but not from the clients. */
   private isolate(host: string, forUs: number): void {
     const { cluster, network, driver } = this.deps
-    for (const other of cluster.nodes.map(({ id }) => hostOf(id)).filter((one) => one !== host)) {
+    for (const other of cluster.nodes.map(({ id }) => hostOf(id)).filter((name) => name !== host)) {
       network.cut(host, other)
       network.cut(other, host)
       driver.after(forUs, () => {

@@ -72,7 +72,9 @@ async function reducePrograms(current: () => Plan, attempt: (plan: Plan) => Prom
   await ddmin(programs(), tryThese)
   for (const { name, steps } of programs())
     await ddmin<ProgramPlan['steps'][number]>(steps, (some) =>
-      tryThese(programs().map((one) => (one.name === name ? ({ ...one, steps: some } as ProgramPlan) : one))),
+      tryThese(
+        programs().map((program) => (program.name === name ? ({ ...program, steps: some } as ProgramPlan) : program)),
+      ),
     )
 }
 

@@ -51,7 +51,7 @@ export class LatestValues {
   problem(found: ReadonlyMap<string, FoundValue>): string | null {
     for (const [key, { last, unsure }] of this.keys) {
       const { value, offset } = found.get(key) ?? { value: null, offset: -1 }
-      if (value === (last?.value ?? null) || [...unsure].some((one) => one.value === value)) continue
+      if (value === (last?.value ?? null) || [...unsure].some((record) => record.value === value)) continue
       if (value === null && (last?.offset ?? 0) < this.deletable) continue
       const where = offset < 0 ? 'is missing' : `is ${value} at offset ${offset}`
       return `the last value of ${key} ${where}, but ${last?.value ?? 'its deletion'} was acknowledged later, at offset ${last?.offset}`

@@ -69,7 +69,7 @@ export class GroupTraffic {
       const sentMs = process.now()
       const offsets = new Map<Log | undefined, number>()
       for (const { topicId, partitions } of topics)
-        for (const one of partitions) offsets.set(logs.find(topicId, one.partitionIndex), one.committedOffset)
+        for (const entry of partitions) offsets.set(logs.find(topicId, entry.partitionIndex), entry.committedOffset)
       for (const [log, offset] of offsets) if (log !== undefined) logs.committing(log, offset, process.name)
       return (response) => {
         for (const { topicId, partitions } of response?.topics ?? [])

@@ -50,20 +50,21 @@ export class Handler {
     const written = records.map(({ value }) => stage.logs.of(value))
     const handled = records.map((record) => ownership.handOut(record))
     this.hasBegun = true
-    for (const one of written) this.current.add(one)
+    for (const entry of written) this.current.add(entry)
     try {
       if (stage.phase === 'steps') await this.misbehave(records, context?.signal)
       else if (stage.phase === 'obstacle') await this.block(records, context?.signal)
       await last?.()
-      for (const one of written) one.outcome = 'handled'
+      for (const entry of written) entry.outcome = 'handled'
       for (const done of handled) done()
     } catch (error) {
       this.failedMs = process.now()
       const isLast = (context?.attempt ?? 1) >= plan.attempts || (error as Partial<ProgramError>).retriable === false
-      if (plan.hasDeadLetters && isLast) for (const one of written) if (one.outcome === 'none') one.outcome = 'given-up'
+      if (plan.hasDeadLetters && isLast)
+        for (const entry of written) if (entry.outcome === 'none') entry.outcome = 'given-up'
       throw error
     } finally {
-      for (const one of written) this.current.delete(one)
+      for (const entry of written) this.current.delete(entry)
     }
   }
 

@@ -49,8 +49,8 @@ export class Log {
 
   /** The records that the group must handle, in order. */
   get due(): readonly (Written & { readonly offset: number })[] {
-    const isDue = (one: Written): one is Written & { readonly offset: number } =>
-      one.offset !== null && one.offset >= (this.start ?? 0) && !one.isReplaced
+    const isDue = (record: Written): record is Written & { readonly offset: number } =>
+      record.offset !== null && record.offset >= (this.start ?? 0) && !record.isReplaced
     return this.records.filter(isDue)
   }
 

@@ -56,7 +56,7 @@ export class Member {
     if (what === 'commit') return this.commit()
     const logs = this.context.logs.living.filter(({ topicPartition }) => this.ownership.has(topicPartition))
     if (logs.length === 0 || this.closing !== null) return
-    const inHand = logs.filter((log) => [...this.handler.current].some((one) => one.log === log))
+    const inHand = logs.filter((log) => [...this.handler.current].some((record) => record.log === log))
     const log = this.draw.pick(inHand.length > 0 && this.draw.chance(70) ? inHand : logs)
     if (what === 'seek') return this.seek(log)
     this.pause(log.topicPartition, true)
@@ -178,7 +178,7 @@ export class Member {
     const { reads } = this.plan
     if (reads === 'transactions') return
     // In a consumer loop, `commit()` declares the current records handled.
-    if (reads !== 'run') for (const one of this.handler.current) one.outcome = 'handled'
+    if (reads !== 'run') for (const record of this.handler.current) record.outcome = 'handled'
     await this.consumer.commit().catch((error: unknown) => this.refused('commit', error))
   }
 

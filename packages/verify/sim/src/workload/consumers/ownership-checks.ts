@@ -128,7 +128,7 @@ export class OwnershipChecks {
       if (ended !== null && (ended.how === 'lost' || ended.atMs < sinceMs)) continue
       // With ordering by key, handled records may follow an unhandled one, which a committed offset cannot express.
       if (plan.orderBy === 'key' && (isLate || hasFailed || isPaused || run.open.size > 0)) continue
-      const due = run.handled.filter((one) => one.atMs <= untilMs && one.offset >= run.repeatsBelow)
+      const due = run.handled.filter((record) => record.atMs <= untilMs && record.offset >= run.repeatsBelow)
       const repeated = due.find(({ log, offset }) => !log.isDeleted && offset >= (traffic.stored.get(log) ?? 0))
       if (due.length > 0) context.count('close after handled records')
       if (repeated === undefined) continue
@@ -147,7 +147,7 @@ export class OwnershipChecks {
     // Skip the check for transactions, which rewind on abort, and for ordering by key, which reorders records.
     if (sought === null || this.plan.reads === 'transactions' || this.plan.orderBy === 'key') return null
     const handed = log.due.filter(({ schema }) => schema !== 'unknown' || !this.plan.loadsFormat)
-    const isNext = offset >= sought && !handed.some((one) => one.offset >= sought && one.offset < offset)
+    const isNext = offset >= sought && !handed.some((other) => other.offset >= sought && other.offset < offset)
     return isNext ? null : `it has sought offset ${sought}`
   }
 

@@ -83,7 +83,7 @@ export interface ConsumersPlan {
 
 const READS = ['records', 'records', 'batches', 'run'] as const
 /** The blockers that need `run`, because they would stall an entire consumer loop. */
-const OF_RUN: readonly Blocker[] = ['retried', 'stuck']
+const RUN_ONLY_BLOCKERS: readonly Blocker[] = ['retried', 'stuck']
 const MISCHIEF: readonly Mischief[] = ['close', 'commit', 'pause', 'seek', 'throw', 'hang']
 const RARE_STEPS = { commit: 3, pause: 4, seek: 3, kill: 2, stall: 2, cut: 3, disconnect: 2, expel: 2, recreate: 3 }
 
@@ -93,7 +93,7 @@ export function drawConsumers(draw: Draw, nodes: number): ConsumersPlan {
   const fault = nodes > 1 && draw.chance(80) ? drawFault(draw) : null
   const isUnclean = fault?.kind === 'unclean-election'
   // Pause the consumer during an unclean election, so that the log has grown past its position when it resumes.
-  const blocker = isUnclean ? 'paused' : draw.pick(inTransactions ? blockers : [...blockers, ...OF_RUN])
+  const blocker = isUnclean ? 'paused' : draw.pick(inTransactions ? blockers : [...blockers, ...RUN_ONLY_BLOCKERS])
   const from = draw.chance(20) ? 'latest' : 'earliest'
   const members = Array.from({ length: draw.pick([1, 1, 2, 2, 3]) }, (_, at) =>
     drawMember(draw, `member-${at + 1}`, { inTransactions, blocker, from }),
@@ -157,7 +157,7 @@ function drawMember(
   group: Pick<ConsumersPlan, 'blocker' | 'from'> & { readonly inTransactions: boolean },
 ): MemberPlan {
   const { inTransactions, blocker, from } = group
-  const needsRun = OF_RUN.includes(blocker)
+  const needsRun = RUN_ONLY_BLOCKERS.includes(blocker)
   const reads = inTransactions ? 'transactions' : needsRun ? 'run' : draw.pick(READS)
   const isRun = reads === 'run'
   return {
@@ -195,7 +195,7 @@ export function describeConsumers({ topics, members, steps, fault, blocker, ...g
   const lasting = fault === null ? '' : `, node ${fault.node} ${fault.kind}${fault.isEarly ? ' from the start' : ''}`
   return [
     `consumers: ${group.protocol} protocol, ${group.assignor}, from ${group.from}, obstacle ${blocker}${lasting}`,
-    ...[...topics, ...members].map((one) => JSON.stringify(one).replaceAll('"', '')),
+    ...[...topics, ...members].map((part) => JSON.stringify(part).replaceAll('"', '')),
     `steps: ${steps.map((step) => step.do).join(' ')}`,
   ].join('\n')
 }

@@ -36,7 +36,7 @@ export class RetainedBytes {
 
   /** Returns a lower bound on the bytes in memory at the time when this record's batch arrived. */
   handedOut(log: Log, offset: number): number {
-    const own = this.deliveries.findLast((one) => one.log === log && one.from <= offset && offset < one.to)
+    const own = this.deliveries.findLast((batch) => batch.log === log && batch.from <= offset && offset < batch.to)
     if (own === undefined) return 0
     own.used = this.deliveries.length - 1
     const kept = this.deliveries.filter(({ arrived, used }) => arrived <= own.arrived && used >= own.arrived)

@@ -95,7 +95,7 @@ export class WatchedProcess extends ClientProcess {
       if (watchers === undefined) return
       const { header, value } = decodeRequest(frame)
       const waiting = watchers.map((watcher) => watcher(value))
-      const answered = (response: unknown): void => waiting.forEach((one) => one(response))
+      const answered = (response: unknown): void => waiting.forEach((callback) => callback(response))
       open.set(header.correlationId, { api: header.api, version: header.apiVersion, answered })
     })
     return {

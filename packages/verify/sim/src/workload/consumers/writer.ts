@@ -72,11 +72,11 @@ export class Writer {
     const { plain, transactional } = this.producers
     await this.retry(async () => {
       const written = Array.from({ length: count }, (_, at) => this.newRecord(logs[at % logs.length] as Log, schema))
-      const records = written.map((one) => this.encode(one))
+      const records = written.map((entry) => this.encode(entry))
       const sent = await (isTransactional
-        ? transactional.transaction((transaction) => Promise.all(records.map((one) => transaction.send(one))))
-        : Promise.all(records.map((one) => plain.send(one))))
-      written.forEach((one, at) => (one.offset = (sent[at] as SentRecord).offset))
+        ? transactional.transaction((transaction) => Promise.all(records.map((record) => transaction.send(record))))
+        : Promise.all(records.map((record) => plain.send(record))))
+      written.forEach((entry, at) => (entry.offset = (sent[at] as SentRecord).offset))
     })
     for (const log of logs) this.context.logs.check(log)
   }
@@ -166,7 +166,7 @@ export class Writer {
     const { records } = this.context.logs
     const key = this.draw.chance(40) ? `hot-${this.draw.between(1, 2)}` : `key-${records.length}`
     const schema = given ?? this.draw.weighted<Schema>({ cached: 95, loaded: 3, unknown: 2 })
-    if (this.planOf(log).isCompacted) for (const one of log.records) one.isReplaced ||= one.key === key
+    if (this.planOf(log).isCompacted) for (const earlier of log.records) earlier.isReplaced ||= earlier.key === key
     const record: Written = { id: records.length, log, key, schema, offset: null, isReplaced: false, outcome: 'none' }
     records.push(record)
     log.records.push(record)

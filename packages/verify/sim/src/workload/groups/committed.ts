@@ -71,6 +71,9 @@ function parseCommitted(
   const found = partitions.map(({ topic, partition }) =>
     topics.find(({ name }) => name === topic)?.partitions.find(({ partitionIndex }) => partitionIndex === partition),
   )
-  if (found.some((one) => one === undefined || one.errorCode !== ErrorCode.NONE)) return null
-  return found.map((one) => ({ offset: one?.committedOffset ?? -1, leaderEpoch: one?.committedLeaderEpoch ?? -1 }))
+  if (found.some((entry) => entry === undefined || entry.errorCode !== ErrorCode.NONE)) return null
+  return found.map((entry) => ({
+    offset: entry?.committedOffset ?? -1,
+    leaderEpoch: entry?.committedLeaderEpoch ?? -1,
+  }))
 }

@@ -12,7 +12,7 @@ import { fetchCommitted, type Committed, type Membership } from './committed.ts'
  * The time limit for fetching committed offsets, counted from the request that returned the assignment. It is shorter
  * than a session, so no other member can take the partition and commit in the meantime.
  */
-const SURE_US = 1_500_000
+const OFFSET_FETCH_LIMIT_US = 1_500_000
 
 /** The partitions of a group member. It reads them from the committed offset on, and commits its position. */
 export class OwnedPartitions {
@@ -69,7 +69,7 @@ export class OwnedPartitions {
     for (const topicPartition of partitions) this.claim(topicPartition, as)
     if (partitions.length === 0) return done(true)
     fetchCommitted(client, { connection: over.connection, group, as, partitions }, (offsets, invokedUs) => {
-      const sure = offsets !== null && client.nowUs - over.askedUs <= SURE_US
+      const sure = offsets !== null && client.nowUs - over.askedUs <= OFFSET_FETCH_LIMIT_US
       if (offsets !== null) this.servedBy = over.connection
       if (offsets === null || !sure) return done(false)
       partitions.forEach((topicPartition, at) => {

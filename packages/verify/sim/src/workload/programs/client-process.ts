@@ -159,7 +159,7 @@ export class ClientProcess implements ClientWorld {
     const socket = new SimSocket(this.deps.streams?.() ?? this.streams, to, handler, {
       errors,
       sending: (request) => this.onRequest?.(request),
-      ended: (one) => this.open.delete(one),
+      ended: (closed) => this.open.delete(closed),
     })
     this.open.set(socket, `a connection to ${formatAddress(to)}`)
     return socket

@@ -184,7 +184,7 @@ export class ProducingProgram extends Program<ProducerPlan> {
     const sent = process.run(() => {
       const sending =
         count === 1 && records[0] !== undefined
-          ? producer.send(records[0], options).then((one) => [one])
+          ? producer.send(records[0], options).then((result) => [result])
           : producer.sendAll(records, options)
       // Overwrite the values, like a program that reuses its buffers. Skip this if a loading format may still need
       // them.
@@ -211,7 +211,7 @@ export class ProducingProgram extends Program<ProducerPlan> {
   /** Records a rejected send. It counts as failed only if the client is certain that no record was written. */
   private failed(operation: Operation, error: unknown): Operation {
     const errors = error instanceof SendAllError ? error.outcomes : [error]
-    const isRefused = errors.every((one) => (one as Partial<SendError>).maybeWritten === false)
+    const isRefused = errors.every((cause) => (cause as Partial<SendError>).maybeWritten === false)
     this.trace(`${operation.values[0]?.value} ${isRefused ? 'was not written' : 'may be written'}: ${String(error)}`)
     return this.end(operation, isRefused ? 'fail' : 'info')
   }

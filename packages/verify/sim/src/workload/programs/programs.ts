@@ -43,7 +43,11 @@ export class Programs {
 
   constructor(shared: Shared, plans: readonly ProgramPlan[]) {
     this.incarnation = shared.incarnation
-    this.orderly = new Set(plans.flatMap((one) => (one.kind === 'producer' && one.options.idempotent ? one.name : [])))
+    this.orderly = new Set(
+      plans.flatMap((programPlan) =>
+        programPlan.kind === 'producer' && programPlan.options.idempotent ? programPlan.name : [],
+      ),
+    )
     const [others, recreated] = [false, true].map((is) => plans.filter((plan) => usesRecreatedTopic(plan) === is))
     this.cohorts = [
       this.createCohort(shared, others ?? []),
@@ -89,7 +93,7 @@ export class Programs {
     const topics = shared.topics.slice(0, 1).map((topic) => ({ ...topic, name: RECREATED_TOPIC, partitions: 2 }))
     const begun = (operation: Operation): void => void operations.push(operation)
     const cohort = this.createCohort({ ...shared, topics, begun, ended: () => undefined }, plans)
-    const owner = cohort.programs.find((one) => one instanceof RecreatingProgram)
+    const owner = cohort.programs.find((candidate) => candidate instanceof RecreatingProgram)
     return owner === undefined ? cohort : { ...cohort, recreated: { operations, owner } }
   }
 

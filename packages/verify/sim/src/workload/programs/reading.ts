@@ -73,7 +73,7 @@ export class ReadingProgram extends Program<MemberPlan> {
       onRebalance: ({ assigned, revoked, reason }) => {
         this.hasJoined = true
         const list = (partitions: readonly TopicPartition[]): string =>
-          partitions.map((one) => `${one.topic}-${one.partition}`).join()
+          partitions.map((entry) => `${entry.topic}-${entry.partition}`).join()
         this.trace(`${reason}: gets [${list(assigned)}], gives up [${list(revoked)}]`)
       },
     })
@@ -133,7 +133,7 @@ export class ReadingProgram extends Program<MemberPlan> {
 
   private async seekBack(consumer: GroupConsumer, topicPartition: TopicPartition, back: number): Promise<void> {
     // Records that failed, or are still being handled, must not be skipped.
-    const handled = this.client?.metrics().lag.find((one) => nameOf(one) === nameOf(topicPartition))?.handled
+    const handled = this.client?.metrics().lag.find((entry) => nameOf(entry) === nameOf(topicPartition))?.handled
     if (handled === undefined) return
     const offset = Math.max(0, handled - back)
     await this.within(

@@ -30,7 +30,7 @@ export class SimSocket implements ClientSocket {
         if (!this.isDestroyed) handler.opened()
       },
       data: (chunk) =>
-        events.errors === null ? this.read(chunk) : events.errors.onResponse(chunk, (one) => this.read(one)),
+        events.errors === null ? this.read(chunk) : events.errors.onResponse(chunk, (bytes) => this.read(bytes)),
       drained: () => undefined,
       closed: (why) => this.closed(why),
     })

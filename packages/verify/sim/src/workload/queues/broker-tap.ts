@@ -89,7 +89,7 @@ class Tap implements TappedConnection {
 
   private request(frame: Uint8Array): void {
     const key = toDataView(frame).getInt16(0)
-    const api = this.watcher.apis.find((one) => one.key === key)
+    const api = this.watcher.apis.find((watched) => watched.key === key)
     if (api === undefined) return
     const { header, value } = decodeRequest(frame)
     const answered = this.watcher.read({ api, clientId: header.clientId ?? '', body: value, connection: this })

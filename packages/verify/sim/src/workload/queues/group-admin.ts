@@ -57,7 +57,7 @@ export class GroupAdmin {
     }))
     return this.change(AlterShareGroupOffsetsApi, { groupId: GROUP, topics }, ({ errorCode, responses }) => [
       errorCode,
-      ...responses.flatMap(({ partitions }) => partitions.map((one) => one.errorCode)),
+      ...responses.flatMap(({ partitions }) => partitions.map((result) => result.errorCode)),
     ])
   }
 

@@ -204,7 +204,7 @@ export class GroupModel {
   private checkContent(period: ResetPeriod, { log, offset, job }: Delivery): void {
     const { plan, fail } = this.context
     const name = `${log.name}@${offset}`
-    const written = log.jobs.find((one) => one.offset === offset)
+    const written = log.jobs.find((candidate) => candidate.offset === offset)
     const isHidden = written?.transaction !== 'committed' && plan.isolation === 'read_committed'
     if (written !== undefined && job !== written && (job !== null || !(mayBeGone(written) || isHidden)))
       fail('acquired-is-sent', `${name} is acquired, but the response lacks that record`)

@@ -51,7 +51,7 @@ export class RecurringTopics {
   /** Counts the rare situations that occurred, for the run's report. */
   pathCounts(): Readonly<Record<string, number>> {
     const count = (which: (one: Operation) => boolean): number =>
-      this.history.filter((one) => one.outcome === 'ok' && which(one)).length
+      this.history.filter((operation) => operation.outcome === 'ok' && which(operation)).length
     const created = count(({ asked }) => asked === 'create-topic')
     return {
       'topic created again': Math.max(0, created - this.names.length),

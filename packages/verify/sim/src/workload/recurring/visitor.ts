@@ -99,14 +99,15 @@ export class Visitor extends TransactionalRole {
     const version = byId
       ? connection.version(FetchApi, IDS_SINCE, FetchApi.versions[1])
       : connection.version(FetchApi, FETCH_NAMED_SINCE)
-    const views = topics.viewsOf(client).filter((one) => one.leader === leader)
+    const views = topics.viewsOf(client).filter((candidate) => candidate.leader === leader)
     const request = session.buildRequest(this.request(views), version)
     const response = await sendRequest(connection, FetchApi, [version, version], request)
     if (session.handleResponse(response) === 'none' || response === null) return client.view.invalidate()
     for (const { topic, topicId, partitions } of response.responses)
       for (const answer of partitions) {
-        const isSame = (one: PartitionView): boolean => (byId ? one.topicId === topicId : one.topic === topic)
-        const view = views.find((one) => one.partition === answer.partitionIndex && isSame(one))
+        const isSame = (candidate: PartitionView): boolean =>
+          byId ? candidate.topicId === topicId : candidate.topic === topic
+        const view = views.find((candidate) => candidate.partition === answer.partitionIndex && isSame(candidate))
         if (view !== undefined) this.take(view, answer, byId)
       }
   }

@@ -100,7 +100,8 @@ export class ScheduleLedger {
       'scheduled record delivered': records.length,
       'scheduled record became a dead letter': records.filter(({ topic }) => topic === DEAD_LETTER_TOPIC).length,
       'withdrawn within 10 ms before the due time': marginsMs.filter((ms) => ms > 0 && ms < 10).length,
-      'withdrawn too late': scheduled.filter((one) => copies.has(one) && this.withdrawal(one) !== undefined).length,
+      'withdrawn too late': scheduled.filter((entry) => copies.has(entry) && this.withdrawal(entry) !== undefined)
+        .length,
       'schedule changed with an unknown outcome': this.changes.filter(({ outcome }) => outcome === 'unknown').length,
     }
   }
@@ -112,7 +113,7 @@ export class ScheduleLedger {
       return `${describe(change)} is ${copies.length === 0 ? 'in no topic' : `at ${positions.join(' and ')}`}`
     }
     if (copies.length === 0) {
-      const isCurrent = outcome === 'acknowledged' && this.later(change).every((one) => one.outcome === 'failed')
+      const isCurrent = outcome === 'acknowledged' && this.later(change).every((next) => next.outcome === 'failed')
       const invariant = isOversized(content) ? 'rejected-is-dead-letter' : 'never-lost'
       return assertInvariant(!isCurrent || content.dueMs >= endMs, invariant, found)
     }

@@ -109,12 +109,12 @@ export class Episodes {
     const { site, draw, process, machines, judge, plan } = this.deps
     const forMs = draw.chance(50) ? draw.between(0, 1_000) : plan.sessionTimeoutMs + draw.between(-500, 3_000)
     site.trace('nemesis', `${fault} of ${machine.host} for ${forMs} ms`)
-    let end = (): void => machines.forEach((one) => one.start())
+    let end = (): void => machines.forEach((other) => other.start())
     if (fault === 'pause') end = this.pause(machine)
     else if (fault === 'cut') end = site.cut(machine.host)
     else if (fault === 'kill') machine.kill()
     else if (fault === 'wipe' || fault === 'power-cut') {
-      for (const one of machines) if (one.disk === machine.disk) one.kill()
+      for (const other of machines) if (other.disk === machine.disk) other.kill()
       const [from, percent] = [draw.between(0, 6), draw.pick([20, 50, 100])]
       if (fault === 'wipe') machine.disk.wipe()
       else machine.disk.powerCut((write) => write >= from && draw.chance(percent))

@@ -114,9 +114,9 @@ export class Judge {
     const { app } = this.deps.program
     const { admin } = this.client
     const committed = await admin.groups.offsets(app.name)
-    for (const topic of new Set(app.topology().parts.flatMap(({ sources }) => sources.map((one) => one.topic))))
+    for (const topic of new Set(app.topology().parts.flatMap(({ sources }) => sources.map((source) => source.topic))))
       for (const [partition, end] of (await admin.topicOffsets(topic, 'latest')).entries()) {
-        const offset = committed.find((one) => one.topic === topic && one.partition === partition)?.offset ?? 0
+        const offset = committed.find((entry) => entry.topic === topic && entry.partition === partition)?.offset ?? 0
         if (offset !== end) return `${topic}-${partition} ends at ${end}, but the committed offset is ${offset}`
       }
     return null
@@ -170,7 +170,7 @@ interface Entry<T = unknown> {
 /** Describes the first key whose table entry differs from its last changelog record, or returns null. */
 function compareTables(changes: readonly Entry[], entries: readonly Entry[]): string | null {
   for (const { key } of [...changes, ...entries]) {
-    const [expected, found] = [changes, entries].map((all) => all.findLast((one) => one.key === key)?.value ?? null)
+    const [expected, found] = [changes, entries].map((all) => all.findLast((entry) => entry.key === key)?.value ?? null)
     if (!isDeepStrictEqual(expected, found)) return JSON.stringify({ key, expected, found })
   }
   return null

@@ -50,7 +50,7 @@ export class Writer {
     const { nodes } = deps.program.app.topology()
     this.deps = deps
     this.topics = [
-      ...new Set(nodes.flatMap((one) => (one.kind === 'source' && one.role !== 'repartition' ? one.topic : []))),
+      ...new Set(nodes.flatMap((node) => (node.kind === 'source' && node.role !== 'repartition' ? node.topic : []))),
     ]
     this.client = deps.process.client()
     this.eventTime = deps.process.wallMs() - 30 * DAY_MS

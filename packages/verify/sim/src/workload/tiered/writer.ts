@@ -54,7 +54,7 @@ export class TieredWriter {
       assertInvariant(
         incarnations.some(
           ({ log, content }) =>
-            log.uncleanEpoch >= 0 || [...content.records(offset, end)].some((one) => one.name === name),
+            log.uncleanEpoch >= 0 || [...content.records(offset, end)].some((record) => record.name === name),
         ),
         'acked-is-readable',
         () => `${name} was acknowledged at offset ${offset} of ${topic}-${partition}, but is not there`,

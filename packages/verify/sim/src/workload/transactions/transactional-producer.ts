@@ -171,7 +171,7 @@ export class TransactionalProducer {
       const connection = group.connection()
       if (connection === null) return null
       const response = await sendRequest(connection, TxnOffsetCommitApi, this.versions.offsets, request)
-      const errors = response?.topics.flatMap((one) => one.partitions.map(({ errorCode }) => errorCode)) ?? null
+      const errors = response?.topics.flatMap((result) => result.partitions.map(({ errorCode }) => errorCode)) ?? null
       const error = errors?.find((code) => code !== ErrorCode.NONE) ?? (errors === null ? null : ErrorCode.NONE)
       if (error !== ErrorCode.NONE) group.invalidate()
       return error

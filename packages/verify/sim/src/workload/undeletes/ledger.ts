@@ -49,7 +49,7 @@ export class WriteLedger {
 
   /** Marks all of a topic's records so far as possibly lost, except those in `saved`. */
   writeOff(topic: string, saved: ReadonlySet<Write>): void {
-    for (const write of this.writes.filter((one) => one.topic === topic)) {
+    for (const write of this.writes.filter((candidate) => candidate.topic === topic)) {
       write.mayBeLost ||= !saved.has(write)
       // A scheduled record may be delivered again if it was still pending at the restore point.
       write.mayRepeat = write.mayBeLost || write.isScheduled

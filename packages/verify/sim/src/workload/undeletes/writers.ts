@@ -94,7 +94,7 @@ export class Writers {
     for (let written: readonly Write[] = []; this.isWriting || written.length === 0;) {
       await process.sleep(draw.between(1, maxPauseMs))
       written = await write().catch((error: unknown) => (trace(String(error)), []))
-      for (const one of written) one.outcome = 'acknowledged'
+      for (const entry of written) entry.outcome = 'acknowledged'
     }
   }
 }

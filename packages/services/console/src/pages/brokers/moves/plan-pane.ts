@@ -10,7 +10,7 @@ const MAX_ROWS = 20
 
 /** The throttle selected in the URL, in bytes per second per broker. */
 export function parseThrottle({ limit }: PageRequest['query']): number {
-  return (LIMITS.find((one) => String(one) === limit) ?? DEFAULT_LIMIT) * MB
+  return (LIMITS.find((choice) => String(choice) === limit) ?? DEFAULT_LIMIT) * MB
 }
 
 /** What a plan would move, and the button that begins it. */
@@ -145,7 +145,7 @@ function renderForm(made: ProposedPlan, { query, visitor }: PageRequest): Markup
       <input type="hidden" name="change" value="${purpose.kind}" />
       <label for="limit">Throttle per broker</label>
       <select id="limit" name="limit">
-        ${LIMITS.map((one) => html`<option value="${one}" ${one === limit && html`selected`}>${one} MB/s</option>`)}
+        ${LIMITS.map((choice) => html`<option value="${choice}" ${choice === limit && html`selected`}>${choice} MB/s</option>`)}
       </select>
       <noscript><button>Show</button></noscript>
     </form>

@@ -31,7 +31,9 @@ export async function readMessages({ client }: Pick<Visitor, 'client'>, wanted: 
   const partitions = partitionsOf(topic, partition)
   const request = { topic: topic.name, partitions, count, signal }
   // The snapshot can be some seconds old, so the page may have found further partitions without a leader.
-  const skipped = topic.partitions.map((one) => one.partition).filter((one) => partitions?.includes(one) === false)
+  const skipped = topic.partitions
+    .map((state) => state.partition)
+    .filter((number) => partitions?.includes(number) === false)
   const factsOf = ({ isFull, withoutLeader, notes }: RecordPage): Omit<MessageList, 'records' | 'hasMore'> => ({
     isFull,
     notes,

@@ -59,7 +59,7 @@ export function readMessagesUrl({ params, query, nowMs }: PageRequest): Messages
   if (!/^\d*$/.test(partition)) problems.push(`“${partition}” is not a partition number.`)
   const decoderOf = (part: 'key' | 'value'): DecoderName | null => {
     const given = query[part] ?? ''
-    const found = DECODERS.find((one) => one === given) ?? null
+    const found = DECODERS.find((decoder) => decoder === given) ?? null
     if (found === null && given !== '') problems.push(`“${given}” is not a decoder. There are ${DECODERS.join(', ')}.`)
     return found
   }

@@ -15,7 +15,7 @@ import type { MessagesUrl } from './messages-url.ts'
 
 const MAX_FOUND = 1_000
 /** The size of the matches is checked after this many records. */
-const FOUND_IN_A_RUN = 20
+const MATCHES_PER_RUN = 20
 /** The longest expected gap between automatic refreshes. A later request is assumed to come from the user. */
 const MAX_REFRESH_MS = 30_000
 
@@ -48,7 +48,7 @@ export class SearchJob implements Job {
       decode: decoder,
       from: typeof start === 'object' ? { timestamp: start.timeMs } : undefined,
       partitions: partition === null ? undefined : [partition],
-      maxFound: FOUND_IN_A_RUN,
+      maxFound: MATCHES_PER_RUN,
     }
     this.search = new TopicSearch(this.options)
   }

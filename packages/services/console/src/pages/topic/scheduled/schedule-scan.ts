@@ -73,7 +73,7 @@ async function readSchedule(
   const readMs = Date.now()
   const summary = reader.summary(readMs)
   const spanMs = (summary.lastDueMs ?? readMs) - readMs
-  const { unit, stepMs } = UNITS.find((one) => spanMs < (STEPS - 1) * one.stepMs) ?? UNITS[3]
+  const { unit, stepMs } = UNITS.find((candidate) => spanMs < (STEPS - 1) * candidate.stepMs) ?? UNITS[3]
   const startMs = Math.floor(readMs / stepMs) * stepMs
   const histogram = { unit, startMs, stepMs, counts: reader.histogram({ startMs, stepMs, steps: STEPS }) }
   const rows: Row[] = []

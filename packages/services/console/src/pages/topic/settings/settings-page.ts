@@ -118,7 +118,7 @@ async function change(request: ChangeRequest): Promise<ChangeResult> {
   const topic = await sameTopic(request)
   const { form, visitor } = request
   const { name = '', from = '', to = null } = form
-  const setting = (await readSettings(request, topic)).find((one) => one.name === name)
+  const setting = (await readSettings(request, topic)).find((entry) => entry.name === name)
   if (setting === undefined) throw new PageError(404, `Topics have no setting ${name}.`)
   if ((setting.value ?? '') !== from)
     throw new PageError(
