@@ -1,5 +1,6 @@
 // Checks the dependencies between packages, in every package.json and every import. Also checks that packages
-// which receive time, randomness and input/output as parameters do not use them directly, and the length of source files.
+// which receive time, randomness and input/output as parameters do not use them directly, and the length of source
+// files.
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { dirname, join, relative, sep } from 'node:path'
 import { findStaleCopies } from './release/version-copies.ts'

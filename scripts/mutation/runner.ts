@@ -1,4 +1,5 @@
-// A test runner plugin for Stryker that loads the tests once. Most of them take a millisecond, far less than the start of a Vitest run.
+// A test runner plugin for Stryker that loads the tests once. Most of them take a millisecond, far less than the start
+// of a Vitest run.
 import { existsSync, globSync, readFileSync, writeFileSync } from 'node:fs'
 import { registerHooks } from 'node:module'
 import { join, relative } from 'node:path'

@@ -1,4 +1,5 @@
-// Stands in for `vitest` in the test files of a mutation run. It collects the tests, so that the runner can call them again for each mutant.
+// Stands in for `vitest` in the test files of a mutation run. It collects the tests, so that the runner can call them
+// again for each mutant.
 export { expect, vi } from 'vitest'
 
 type Body = (...args: unknown[]) => unknown

@@ -12,7 +12,10 @@ export const ORDER_V1 = {
   ],
 } as const
 
-/** Checkout can switch to this version at any time. The new field has a default, so each version can read the records of the other. */
+/**
+ * Checkout can switch to this version at any time. The new field has a default, so each version can read the records of
+ * the other.
+ */
 export const ORDER_V2 = {
   ...ORDER_V1,
   fields: [...ORDER_V1.fields, { name: 'giftWrap', type: 'boolean', default: false }],

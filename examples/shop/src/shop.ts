@@ -82,7 +82,9 @@ export class Shop {
     return shop
   }
 
-  /** Starts one service, or all. A service that exits is restarted, and reads its source and its properties file again. */
+  /**
+   * Starts one service, or all. A service that exits is restarted, and reads its source and its properties file again.
+   */
   start(service?: Service): void {
     for (const program of this.#select(service)) program.start()
   }

@@ -24,7 +24,10 @@ async function connect({ settings }: TestServer, database: string): Promise<Clie
   return client
 }
 
-/** Runs the file that creates the databases, as `psql` does. Returns a connection to the database of the last `\connect`. */
+/**
+ * Runs the file that creates the databases, as `psql` does. Returns a connection to the database of the last
+ * `\connect`.
+ */
 async function runSql(postgres: TestServer, file: string): Promise<Client> {
   let client = await connect(postgres, postgres.settings['DATABASE'] ?? '')
   for (const statement of readFileSync(join(root, file), 'utf8').split(/;|(?<=\\connect \w+)\n/)) {

@@ -31,7 +31,10 @@ import { addMigrate } from './command-line/migrate.ts'
 import { addSchema } from './command-line/schemas.ts'
 import { addConnect, addConnector } from './command-line/connectors.ts'
 
-/** Runs one command. If it fails, the process prints the reason on standard error and exits with code 1, or 2 for invalid arguments. */
+/**
+ * Runs one command. If it fails, the process prints the reason on standard error and exits with code 1, or 2 for
+ * invalid arguments.
+ */
 export async function runCommandLine(argv: readonly string[]): Promise<void> {
   const program = createProgram()
   // Keep parent commands from consuming a subcommand's options. Otherwise `schema show orders-value --version 2` would

@@ -20,7 +20,10 @@ export function commandProcess(): CommandProcess {
   return substitutes.getStore() ?? process
 }
 
-/** Runs a command with a substitute for its process, so that a test can run several commands at once without starting processes. */
+/**
+ * Runs a command with a substitute for its process, so that a test can run several commands at once without starting
+ * processes.
+ */
 export function withCommandProcess<T>(substitute: CommandProcess, command: () => T): T {
   return substitutes.run(substitute, command)
 }

@@ -27,7 +27,9 @@ export function showsEffects({ yes, dryRun }: ConfirmOptions): boolean {
   return dryRun === true || (yes !== true && stdin.isTTY && stderr.isTTY)
 }
 
-/** Resolves with true if the command may make its change, and with false after a dry run. Rejects if the user declines. */
+/**
+ * Resolves with true if the command may make its change, and with false after a dry run. Rejects if the user declines.
+ */
 export async function confirm(options: ConfirmOptions, confirmation: Confirmation): Promise<boolean> {
   if (!showsEffects(options)) return true
   const effects = await confirmation.effects()

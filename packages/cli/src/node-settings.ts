@@ -60,7 +60,10 @@ function requireLogins(read: ReadConfig): ReadConfig {
   return { ...read, config: null, problems: [{ line: 0, key, origin, message }] }
 }
 
-/** The error for invalid settings. It lists all problems with their origins, and the ignored variables, which may be the cause. */
+/**
+ * The error for invalid settings. It lists all problems with their origins, and the ignored variables, which may be the
+ * cause.
+ */
 export function invalidSettings(
   { problems, ignoredVariables = [] }: Pick<ReadConfig, 'problems'> & Partial<Pick<NodeSettings, 'ignoredVariables'>>,
   config: string | undefined,

@@ -2,7 +2,9 @@ import type { StartPosition } from '@millrace/client'
 import { UsageError } from './failure.ts'
 import { parseTimeArgument, TIME_FORMS } from './times.ts'
 
-/** Parses a position in a topic: earliest, latest, offset:N or a time. Throws `UsageError` with the name of the option. */
+/**
+ * Parses a position in a topic: earliest, latest, offset:N or a time. Throws `UsageError` with the name of the option.
+ */
 export function startPosition(option: string, text: string): StartPosition {
   if (text === 'earliest' || text === 'latest') return text
   const offset = /^offset:(\d+)$/.exec(text)?.[1]

@@ -18,7 +18,10 @@ export function bundledMain(root: string): Promise<string> {
   return bundled(root, 'packages/cli/src/main.js')
 }
 
-/** Bundles `entry`, a source file relative to `root`, unless its bundle is current. Returns the entry file of the bundle. */
+/**
+ * Bundles `entry`, a source file relative to `root`, unless its bundle is current. Returns the entry file of the
+ * bundle.
+ */
 export async function bundled(root: string, entry: string): Promise<string> {
   const bundles = join(root, '.cache', 'bundles')
   const directory = join(bundles, fingerprint(root, entry))
@@ -31,7 +34,9 @@ export async function bundled(root: string, entry: string): Promise<string> {
   return join(directory, `${parse(entry).name}.js`)
 }
 
-/** Fills a directory under another name and then renames it, because several test files may create it at the same time. */
+/**
+ * Fills a directory under another name and then renames it, because several test files may create it at the same time.
+ */
 export async function createDirectory(directory: string, fill: (fresh: string) => Promise<void> | void): Promise<void> {
   mkdirSync(dirname(directory), { recursive: true })
   const fresh = mkdtempSync(`${directory}-`)

@@ -110,7 +110,10 @@ class Output extends Writable {
 
 class Exit extends Error {}
 
-/** A command that runs in the process of the test, with its own streams, signals and exit code. Servers need `startProcess`. */
+/**
+ * A command that runs in the process of the test, with its own streams, signals and exit code. Servers need
+ * `startProcess`.
+ */
 class Command implements CommandProcess {
   readonly stdin: CommandProcess['stdin']
   readonly stdout: Output
@@ -151,7 +154,10 @@ class Command implements CommandProcess {
   }
 }
 
-/** Starts `millrace` in this process. Several commands may run at once; they share its environment and working directory. */
+/**
+ * Starts `millrace` in this process. Several commands may run at once; they share its environment and working
+ * directory.
+ */
 export function start(args: readonly string[], options: CommandOptions = {}): Command {
   return new Command(args, options)
 }

@@ -17,7 +17,10 @@ export async function missingJava(needs: { compiler?: boolean } = {}): Promise<s
   return (await has('mvn', '--version')) ? null : 'mvn, which downloads the jars, is not installed'
 }
 
-/** Downloads Maven artifacts (group:name:version) with their run-time dependencies into a directory of the cache, and compiles `sources` there. */
+/**
+ * Downloads Maven artifacts (group:name:version) with their run-time dependencies into a directory of the cache, and
+ * compiles `sources` there.
+ */
 export function jars(name: string, artifacts: readonly string[], sources: readonly string[] = []): Promise<string> {
   const contents = [...artifacts, sources.map((file) => readFileSync(file, 'utf8')).join('\n')].join('\n')
   return cached(name, contents, async (directory) => {

@@ -46,7 +46,10 @@ function toolRunner(command: ToolCommand): ToolRunner {
   }
 }
 
-/** Returns a tool's output from the first error on, without stack traces. Returns the end of the output if it has no error. */
+/**
+ * Returns a tool's output from the first error on, without stack traces. Returns the end of the output if it has no
+ * error.
+ */
 function complaint(printed: string): string {
   const lines = printed.split('\n').filter((line) => line.trim() !== '' && !line.startsWith('\tat '))
   const first = lines.findIndex((line) => /error|exception/i.test(line))

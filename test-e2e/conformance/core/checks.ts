@@ -21,7 +21,10 @@ export function expectTrue(condition: boolean, text: string): void {
   if (!condition) throw new Difference(text)
 }
 
-/** Compares the content of records, their order in each partition, and their offsets, which must be consecutive from `first` on. */
+/**
+ * Compares the content of records, their order in each partition, and their offsets, which must be consecutive from
+ * `first` on.
+ */
 export function expectRecords(
   what: string,
   actual: readonly ReadRecord[],
@@ -72,7 +75,10 @@ function short(text: string | undefined): string {
   return whole.length > 160 ? `${whole.slice(0, 160)}… (${whole.length} characters)` : whole
 }
 
-/** Calls `reached` until it returns true. After the timeout, throws {@link Difference} with the state that it returned last. */
+/**
+ * Calls `reached` until it returns true. After the timeout, throws {@link Difference} with the state that it returned
+ * last.
+ */
 export async function eventually(
   what: string,
   reached: () => Promise<true | string>,

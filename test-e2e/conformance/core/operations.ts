@@ -1,4 +1,5 @@
-// The operations that tests request from a client. Adapters read each request and write each response as a line of JSON.
+// The operations that tests request from a client. Adapters read each request and write each response as a line of
+// JSON.
 
 /** A record in requests and responses. Bytes are base64. */
 export interface PlainRecord {

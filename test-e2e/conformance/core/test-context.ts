@@ -23,7 +23,9 @@ export interface Limitations {
 export class TestContext {
   readonly reference: ReferenceClient
   adapter: Adapter
-  /** A client with `group.protocol=consumer`. This is the client under test, unless it does not support that protocol. */
+  /**
+   * A client with `group.protocol=consumer`. This is the client under test, unless it does not support that protocol.
+   */
   readonly newProtocolClient: Adapter
   readonly limitations: Limitations
   readonly tool: ToolRunner | null
@@ -66,7 +68,10 @@ export class TestContext {
     this.adapter = this.start()
   }
 
-  /** Kills a broker, runs `work`, and starts the broker again. Returns when all replicas of the test's topic are in sync. */
+  /**
+   * Kills a broker, runs `work`, and starts the broker again. Returns when all replicas of the test's topic are in
+   * sync.
+   */
   async withoutBroker(id: number, work: () => Promise<void>): Promise<void> {
     if (this.processes === null) throw new Error('the brokers of this cluster cannot be killed')
     await this.processes.node(id).kill('SIGKILL')

@@ -1,4 +1,5 @@
-// Share groups (KIP-932): acknowledgements of single records, and what happens to them when a consumer or a broker dies.
+// Share groups (KIP-932): acknowledgements of single records, and what happens to them when a consumer or a broker
+// dies.
 import { ClientError } from '../core/adapter.ts'
 import { eventually, expectEqual, expectTrue } from '../core/checks.ts'
 import type { AcknowledgeType, Job } from '../core/operations.ts'
@@ -171,7 +172,9 @@ async function survivesConsumer(context: TestContext): Promise<void> {
   test.expectCounts(20, (offset) => (offset < 10 ? [1] : [1, 2]))
 }
 
-/** Kills each broker in turn, so that the partition leaders and both coordinators die while the member holds records. */
+/**
+ * Kills each broker in turn, so that the partition leaders and both coordinators die while the member holds records.
+ */
 async function survivesBrokers(context: TestContext): Promise<void> {
   const { reference, name: topic } = context
   const test = await ShareTest.open(context, 3, 5)

@@ -1,4 +1,5 @@
-// Tests and measures the start, file descriptors and idle cost of a thousand partitions on one node, and of three hundred on three.
+// Tests and measures the start, file descriptors and idle cost of a thousand partitions on one node, and of three
+// hundred on three.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { ClusterView, waitFor, withWire } from '../../src/harness/cluster/cluster-view.ts'

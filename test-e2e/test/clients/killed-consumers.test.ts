@@ -1,4 +1,5 @@
-// Kills consumers and coordinators while records are written. No record may be skipped, and only uncommitted ones may be repeated.
+// Kills consumers and coordinators while records are written. No record may be skipped, and only uncommitted ones may
+// be repeated.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { createClient } from '@millrace/client'
 import { Kafka, logLevel, type Producer } from 'kafkajs'

@@ -1,4 +1,5 @@
-// Changes the members of a group and restarts its coordinator while records are written. Longer tests are `npm run e2e -- rebalance` and `rolling`.
+// Changes the members of a group and restarts its coordinator while records are written. Longer tests are
+// `npm run e2e -- rebalance` and `rolling`.
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { badLines } from '../../src/harness/cluster/log-lines.ts'
 import { unloggedRebalances } from '../../src/harness/cluster/members/rebalance-lines.ts'

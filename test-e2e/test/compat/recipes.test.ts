@@ -1,4 +1,5 @@
-// Runs the recipes of docs/start/recipes.md with the test runners and clients of their languages. scripts/docs.ts checks that the page shows these files.
+// Runs the recipes of docs/start/recipes.md with the test runners and clients of their languages. scripts/docs.ts
+// checks that the page shows these files.
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { cpSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs'
@@ -51,7 +52,8 @@ it.skipIf(!has('python3', '-m', 'pip', '-V'))('the recipe for pytest passes', { 
 })
 
 it.skipIf(!has('go', 'version'))('the recipe for go test passes', { timeout: TIMEOUT_MS }, async () => {
-  // The first build of the client is faster without optimizations and vet. The other flags match the S3 server's build, so Go reuses its cached standard library.
+  // The first build of the client is faster without optimizations and vet. The other flags match the S3 server's build,
+  // so Go reuses its cached standard library.
   const flags = ['-vet=off', '-trimpath', '-gcflags=all=-l -dwarf=false', '-gcflags=github.com/...=-N -l -dwarf=false']
   const output = await run('go', 'go', 'test', '-v', '-count=1', ...flags)
   expect(output).toContain('--- PASS: TestAnOrderArrives')

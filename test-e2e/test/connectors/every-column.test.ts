@@ -1,4 +1,5 @@
-// A table with every kind of column that a server has: its snapshot, its changes, and the tables that our sink makes of them.
+// A table with every kind of column that a server has: its snapshot, its changes, and the tables that our sink makes of
+// them.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

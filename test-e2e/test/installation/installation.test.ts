@@ -1,4 +1,5 @@
-// Installs Millrace into empty projects, from tarballs and from git, and uses it there with both supported versions of Node.
+// Installs Millrace into empty projects, from tarballs and from git, and uses it there with both supported versions of
+// Node.
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'

@@ -1,4 +1,5 @@
-// The tests of `installation.test.ts` for the kinds of JavaScript projects: module systems, bundles, test runners, Bun, and TypeScript's settings.
+// The tests of `installation.test.ts` for the kinds of JavaScript projects: module systems, bundles, test runners, Bun,
+// and TypeScript's settings.
 import { execFile } from 'node:child_process'
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'

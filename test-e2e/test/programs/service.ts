@@ -1,4 +1,5 @@
-// A small service with its test cluster. `project-kinds.ts` compiles it as an ES module and as CommonJS, and runs it in every kind of project.
+// A small service with its test cluster. `project-kinds.ts` compiles it as an ES module and as CommonJS, and runs it in
+// every kind of project.
 import { equal, ok } from 'node:assert/strict'
 import { type Client, createClient, type Format, KafkaError } from '@millrace/client'
 import { schemaRegistry } from '@millrace/registry'

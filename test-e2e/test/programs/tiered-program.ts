@@ -1,4 +1,5 @@
-// Prints the key of a record that is only in the bucket of the given URL. `installation.test.ts` runs it in a project of its own.
+// Prints the key of a record that is only in the bucket of the given URL. `installation.test.ts` runs it in a project
+// of its own.
 import { setTimeout } from 'node:timers/promises'
 import { text } from '@millrace/client'
 import { createTestCluster } from '@millrace/testing'

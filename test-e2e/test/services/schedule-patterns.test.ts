@@ -15,7 +15,9 @@ const { write } = temporaryFiles()
 const exec = promisify(execFile)
 const SCHEDULE = '__scheduled.orders'
 
-/** Schedules the value `due` without a delay, and subscribes to `.*orders.*`. Resolves with what is assigned and read. */
+/**
+ * Schedules the value `due` without a delay, and subscribes to `.*orders.*`. Resolves with what is assigned and read.
+ */
 type Program = (bootstrap: string) => Promise<string>
 
 const kcat: Program = async (bootstrap) => {

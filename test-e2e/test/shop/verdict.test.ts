@@ -26,7 +26,9 @@ const NOTIFIED = {
 }
 const BOTH_REMINDED = [reminded('a'), reminded('b')]
 
-/** Two acknowledged orders, of which one was a dead letter, and an order with an unknown outcome that was not written. */
+/**
+ * Two acknowledged orders, of which one was a dead letter, and an order with an unknown outcome that was not written.
+ */
 const CLEAN: Facts = {
   orders: [order('a', 'DE', 100), order('b', 'DE', 250), { ...order('unknown', 'DE', 7), acknowledgement: null }],
   invoices: [A, B],

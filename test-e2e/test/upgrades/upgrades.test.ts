@@ -1,4 +1,5 @@
-// Tests upgrades from the released versions: their data remains usable, and a running cluster can be upgraded node by node.
+// Tests upgrades from the released versions: their data remains usable, and a running cluster can be upgraded node by
+// node.
 import { readdirSync, readFileSync, rmSync } from 'node:fs'
 import { crc32 } from 'node:zlib'
 import { join } from 'node:path'

@@ -1,4 +1,5 @@
-// A secured cluster of three nodes on this machine: TLS, SCRAM and ACLs, with a schema registry, a console and a directory as its bucket.
+// A secured cluster of three nodes on this machine: TLS, SCRAM and ACLs, with a schema registry, a console and a
+// directory as its bucket.
 import { execFile } from 'node:child_process'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
@@ -41,7 +42,8 @@ export async function startCluster(directory: string): Promise<Cluster> {
     adminConfig: join(directory, 'admin.properties'),
     registryUrl: NODES.map((node) => `https://${address('registry', node)}`).join(),
     consoleUrl: `https://${address('console', 0)}`,
-    // Acknowledged records are on disk already, and no node remains to take over, so a controlled shutdown would gain nothing.
+    // Acknowledged records are on disk already, and no node remains to take over, so a controlled shutdown would gain
+    // nothing.
     close: async () => void (await Promise.all(nodes.map((node) => node.stop('SIGKILL')))),
   }
   try {

@@ -1,9 +1,11 @@
-// Billing: writes an invoice and an e-mail job for each order, and schedules a payment reminder. All are committed with the order's offset in one transaction.
+// Billing: writes an invoice and an e-mail job for each order, and schedules a payment reminder. All are committed with
+// the order's offset in one transaction.
 import { json } from '@millrace/client'
 import { type Email, type Invoice, type Order, ORDER_V1, PAYMENT_TERM_MS, type PaymentReminder } from '../records.ts'
 import { client, registry } from './environment.ts'
 
-// With a fixed instance ID, a restarted process takes over at once, instead of waiting for the old one's session to expire.
+// With a fixed instance ID, a restarted process takes over at once, instead of waiting for the old one's session to
+// expire.
 const consumer = client.consumer({
   group: 'billing',
   instanceId: 'billing-1',

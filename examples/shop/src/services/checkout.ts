@@ -21,7 +21,9 @@ async function signUp(): Promise<Customer> {
   return customer
 }
 
-/** The producer retries without duplicates. If it gives up, the order may have been written, so it is not sent again. */
+/**
+ * The producer retries without duplicates. If it gives up, the order may have been written, so it is not sent again.
+ */
 async function placeOrder(customer: Customer): Promise<void> {
   const order = { id: randomUUID(), customerId: customer.id, cents: randomInt(100, 20_000), placedAt: new Date() }
   ledger.recordOrder(order, customer)

@@ -1,4 +1,5 @@
-// Revenue: a streams application that joins each order with its customer, and adds up each hour by country. A timer follows up on each order.
+// Revenue: a streams application that joins each order with its customer, and adds up each hour by country. A timer
+// follows up on each order.
 import { json } from '@millrace/client'
 import { count, streams, sum } from '@millrace/streams'
 import { type Customer, ORDER_V1, type Reminder, startOfHour } from '../records.ts'

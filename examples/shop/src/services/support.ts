@@ -1,4 +1,5 @@
-// Support: sends the e-mails that have failed back to their queue, as `millrace dead-letters send-back` and the console do.
+// Support: sends the e-mails that have failed back to their queue, as `millrace dead-letters send-back` and the console
+// do.
 import { connectionOptions, createClient } from '@millrace/client'
 import * as openTelemetry from '@opentelemetry/api'
 

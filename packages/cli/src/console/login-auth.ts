@@ -11,7 +11,10 @@ const REFUSALS = {
   busy: 'Too many concurrent login attempts. Try again in a second.',
 } as const
 
-/** Logs users in with their cluster credentials. Each user gets separate clients, so the cluster and the registry authorize every action. */
+/**
+ * Logs users in with their cluster credentials. Each user gets separate clients, so the cluster and the registry
+ * authorize every action.
+ */
 export function loginAuth(
   { sasl, ...connection }: ConnectionOptions,
   registry: RegistryConnection | null,

@@ -1,5 +1,5 @@
-// A Kafka client uses its bootstrap address only to fetch the broker addresses, and each listener advertises one address. Clients that reach the machine
-// by different addresses therefore need separate listeners.
+// A Kafka client uses its bootstrap address only to fetch the broker addresses, and each listener advertises one
+// address. Clients that reach the machine by different addresses therefore need separate listeners.
 import { type Address, formatAddress, decodeText, isLoopback, parseAddress } from '@millrace/base'
 import { readFile } from 'node:fs/promises'
 import { setTimeout as sleep } from 'node:timers/promises'

@@ -6,7 +6,8 @@ const TIMEOUT_MS = 60_000
 const POLL_INTERVAL_MS = 50
 
 /**
- * The URL of the schema registry, once it responds. Null on timeout, or if another process took the port first; the cluster runs regardless.
+ * The URL of the schema registry, once it responds. Null on timeout, or if another process took the port first; the
+ * cluster runs regardless.
  */
 export async function registryAt(url: string, clusterId: string, timeoutMs = TIMEOUT_MS): Promise<string | null> {
   // The timeout also covers the response, because another process on the port may never send one.

@@ -109,7 +109,8 @@ export class NodeProcess {
   }
 
   /**
-   * Forwards a caller's request to the node's HTTP endpoint. Null on timeout. The request uses the IPC channel, so it needs no credentials of its own.
+   * Forwards a caller's request to the node's HTTP endpoint. Null on timeout. The request uses the IPC channel, so it
+   * needs no credentials of its own.
    */
   async request(path: string, caller: HttpCaller | null): Promise<NodeResponse | null> {
     const { child } = this

@@ -2,7 +2,10 @@ import { exponentialBackoff, type Random } from '@millrace/base'
 
 const DELAY_US = { first: 50_000, max: 1_000_000 }
 
-/** Delays between connection attempts: they double from 50 ms to 1 s. Each is shortened at random by up to a quarter, so that nodes don't reconnect all at once. */
+/**
+ * Delays between connection attempts: they double from 50 ms to 1 s. Each is shortened at random by up to a quarter, so
+ * that nodes don't reconnect all at once.
+ */
 export class Backoff {
   private readonly random: Random
   private failures = 0

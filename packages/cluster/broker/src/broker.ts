@@ -103,8 +103,8 @@ export function createBroker(world: World, config: BrokerConfig): Broker {
 }
 
 /**
- * Builds the components of the broker in dependency order. Where two of them depend on each other, `connect` injects the second
- * into the first.
+ * Builds the components of the broker in dependency order. Where two of them depend on each other, `connect` injects
+ * the second into the first.
  */
 class BrokerNode implements Broker, BrokerInspection {
   readonly context: BrokerContext

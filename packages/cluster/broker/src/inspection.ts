@@ -13,7 +13,9 @@ export interface ReplicaInspection {
   readonly image: PartitionImage
   readonly log: PartitionLog
   readonly machine: Omit<PartitionMachine, 'step' | 'offsetsSent'>
-  /** Increases with every input of the state machine: while it stays the same, nothing about the replica has changed. */
+  /**
+   * Increases with every input of the state machine: while it stays the same, nothing about the replica has changed.
+   */
   readonly steps: number
   /** Throws `BrokenInvariant` if the replica's state is inconsistent. Call it only between events. */
   checkInvariants(): void

@@ -157,7 +157,10 @@ export class Lifecycle {
     this.watchForController(0)
   }
 
-  /** Ends the controlled shutdown if there is no controller for a while: the last nodes of a cluster must be able to stop. */
+  /**
+   * Ends the controlled shutdown if there is no controller for a while: the last nodes of a cluster must be able to
+   * stop.
+   */
   private watchForController(withoutUs: number): void {
     if (this.phase !== 'draining') return
     if (withoutUs >= WITHOUT_CONTROLLER_US) return this.drainTimedOut()

@@ -94,7 +94,10 @@ export interface ReadLimits {
 export interface ReplicaSlice extends LogSlice {
   /** For `read_committed`: the aborted transactions that overlap the batches, in the order of their markers. */
   readonly aborted?: readonly AbortedRange[]
-  /** The slice is empty because the records are not downloaded yet. The replica notifies its watchers when to read again. */
+  /**
+   * The slice is empty because the records are not downloaded yet. The replica notifies its watchers when to read
+   * again.
+   */
   readonly isPending?: boolean
 }
 
@@ -200,7 +203,10 @@ export interface Replica {
   deleteRecords(offset: number, done: (error: ErrorCode, lowWatermark: number) => void): Timer
   /** The idempotent producers that the leader knows; an error if this replica doesn't lead. */
   activeProducers(): Iterable<ProducerView> | ErrorCode
-  /** Calls `moved` at the end of each turn in which the high watermark, the log start or the leadership changed, or a download ended. Returns a function that unsubscribes. */
+  /**
+   * Calls `moved` at the end of each turn in which the high watermark, the log start or the leadership changed, or a
+   * download ended. Returns a function that unsubscribes.
+   */
   watch(moved: () => void): () => void
   readonly sizeBytes: number
   /** The log end offset minus the high watermark, for DescribeLogDirs. */
@@ -236,7 +242,10 @@ export interface CopiedLog {
   readonly source: MirrorSource | null
   /** Where the log ends, which may be above what is committed. */
   readonly endOffset: number
-  /** Whether the topic's cleanup policy includes compaction. A mirror topic is not compacted before its promotion, but its source is. */
+  /**
+   * Whether the topic's cleanup policy includes compaction. A mirror topic is not compacted before its promotion, but
+   * its source is.
+   */
   readonly isCompacted: boolean
   /** How long compaction keeps tombstones (`delete.retention.ms`). */
   readonly deleteRetentionMs: number
@@ -282,10 +291,15 @@ export interface LoadedLog {
 
 /** The replicas of this broker. */
 export interface Replicas {
-  /** Returns the replica or an error code: 3 unknown partition, 6 not on this broker, 56 offline, 100 unknown topic id. */
+  /**
+   * Returns the replica or an error code: 3 unknown partition, 6 not on this broker, 56 offline, 100 unknown topic id.
+   */
   find(topic: string, partition: number): Replica | ErrorCode
   findById(topicId: Uuid, partition: number): Replica | ErrorCode
-  /** Whether this broker leads a new partition and is about to serve it, so that a request should wait instead of failing. */
+  /**
+   * Whether this broker leads a new partition and is about to serve it, so that a request should wait instead of
+   * failing.
+   */
   isCreatingLeader(topicId: Uuid, partition: number): boolean
   all(): Iterable<Replica>
   directories(): readonly {
@@ -326,8 +340,9 @@ export interface LogDirMoves {
 /** Requests to the active controller. */
 export interface ControllerLink {
   /**
-   * Sends the body of an admin request to the active controller, and calls `done` when this broker has applied the decision. The error is
-   * NOT_CONTROLLER if the controller has not seen the request in time, and REQUEST_TIMED_OUT if it may have executed it.
+   * Sends the body of an admin request to the active controller, and calls `done` when this broker has applied the
+   * decision. The error is NOT_CONTROLLER if the controller has not seen the request in time, and REQUEST_TIMED_OUT if
+   * it may have executed it.
    */
   forward(request: ForwardRequest, done: (error: ErrorCode, body: Uint8Array | null) => void): void
   /**
@@ -358,7 +373,10 @@ export interface GroupCall<R> {
   readonly groupId: string
   /** Waits some seconds while the coordinator loads its groups, instead of failing at once. */
   readonly waitsForLoading?: boolean
-  /** How many bytes of the request the coordinator retains. Clients get a retriable error while members use too much memory. */
+  /**
+   * How many bytes of the request the coordinator retains. Clients get a retriable error while members use too much
+   * memory.
+   */
   readonly retainedBytes?: number
   request(reply: Reply<R>): GroupRequest
   completed(response: R): void
@@ -395,11 +413,14 @@ export interface Groups {
   isStarting(groupId: string | null): boolean
   /** Returns whether `__share_group_state` exists, and starts creating it if not. */
   prepareShareState(): boolean
-  /** The groups of this broker with these states and types; COORDINATOR_LOAD_IN_PROGRESS while any partition is being loaded. */
+  /**
+   * The groups of this broker with these states and types; COORDINATOR_LOAD_IN_PROGRESS while any partition is being
+   * loaded.
+   */
   list(states: readonly string[], types: readonly string[]): ListedGroups | ErrorCode
   /**
-   * The current state of a group. GROUP_ID_NOT_FOUND if it doesn't exist, NOT_COORDINATOR if another broker coordinates it,
-   * COORDINATOR_LOAD_IN_PROGRESS or COORDINATOR_NOT_AVAILABLE while no broker can serve it.
+   * The current state of a group. GROUP_ID_NOT_FOUND if it doesn't exist, NOT_COORDINATOR if another broker coordinates
+   * it, COORDINATOR_LOAD_IN_PROGRESS or COORDINATOR_NOT_AVAILABLE while no broker can serve it.
    */
   view(groupId: string): GroupView | ErrorCode
   /** Returns the live state of all groups, for metrics. Skips partitions that are still loading. */

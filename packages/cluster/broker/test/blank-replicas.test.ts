@@ -4,7 +4,9 @@ import { describe, expect, it } from 'vitest'
 import type { BrokerReplica } from '../src/replicas/replica.ts'
 import { Cluster, eventually, sleep, type TestBroker } from './cluster.ts'
 
-/** Three brokers that crashed before they knew of a new topic: all are in the ISR of its partition, and none has a log. */
+/**
+ * Three brokers that crashed before they knew of a new topic: all are in the ISR of its partition, and none has a log.
+ */
 async function clusterWithoutLogs(seed: string): Promise<Cluster> {
   const cluster = await Cluster.started(seed, 3)
   for (const id of [1, 2, 3]) cluster.broker(id).kill()

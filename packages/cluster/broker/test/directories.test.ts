@@ -91,7 +91,10 @@ describe('the only replica of a partition', () => {
 })
 
 describe('a replica with a partition directory in another log directory', () => {
-  /** Writes a record to two replicas, stops both brokers, and copies the partition directory of the last leader to its second log directory. */
+  /**
+   * Writes a record to two replicas, stops both brokers, and copies the partition directory of the last leader to its
+   * second log directory.
+   */
   async function copied(cluster: Cluster) {
     const broker = cluster.broker(1)
     const logDirs = [

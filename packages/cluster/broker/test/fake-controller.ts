@@ -39,7 +39,10 @@ interface PartitionChange {
   readonly recovering?: boolean
 }
 
-/** A controller without consensus: it makes the real decisions and commits them at once. Tests can delay and refuse its answers. */
+/**
+ * A controller without consensus: it makes the real decisions and commits them at once. Tests can delay and refuse its
+ * answers.
+ */
 export class FakeController {
   readonly name: string
   readonly machine

@@ -30,7 +30,10 @@ export interface ControllerConfig {
   readonly graceMs?: number
   /** How long a new active controller waits for the brokers to connect; 1000 by default. */
   readonly takeoverMs?: number
-  /** The cluster id is known now and must be written into the node's directories. Called again with the same id after a restart. */
+  /**
+   * The cluster id is known now and must be written into the node's directories. Called again with the same id after a
+   * restart.
+   */
   readonly clusterFormed: (clusterId: Uuid) => void
   /** Called when this node has applied the cluster's upgrade finalization, and again after each restart. */
   readonly finalized?: () => void
@@ -39,8 +42,8 @@ export interface ControllerConfig {
 export type QuorumFactory = (world: World, config: QuorumConfig, listener: QuorumListener) => Quorum
 
 /**
- * The controller role of a node: a member of the controller quorum. The quorum's leader is the active controller; the others redirect brokers
- * to it.
+ * The controller role of a node: a member of the controller quorum. The quorum's leader is the active controller; the
+ * others redirect brokers to it.
  */
 export interface Controller {
   start(): void
@@ -74,8 +77,8 @@ const OUTDATED: ControllerFrame = {
 }
 
 /**
- * Creates the controller role of a node. It does nothing before `start`. If a committed entry cannot be applied, it stops the node with
- * `world.fatal`. Tests may replace the quorum.
+ * Creates the controller role of a node. It does nothing before `start`. If a committed entry cannot be applied, it
+ * stops the node with `world.fatal`. Tests may replace the quorum.
  */
 export function createController(
   world: World,

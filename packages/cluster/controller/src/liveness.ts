@@ -198,7 +198,9 @@ export class Liveness {
     })
   }
 
-  /** Probes the address of an incarnation without a connection. If the connection is refused, the incarnation is dead. */
+  /**
+   * Probes the address of an incarnation without a connection. If the connection is refused, the incarnation is dead.
+   */
   private probe(id: number): void {
     const broker = this.brokers.get(id)
     const address = findPeerEndpoint(this.actions.image.brokers.get(id)?.endpoints ?? [])

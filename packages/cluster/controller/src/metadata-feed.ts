@@ -14,8 +14,8 @@ interface FedBroker {
 }
 
 /**
- * Sends the committed metadata to one broker: a snapshot if the entries that it needs were removed, and then entries in order, as fast as
- * the connection accepts them.
+ * Sends the committed metadata to one broker: a snapshot if the entries that it needs were removed, and then entries in
+ * order, as fast as the connection accepts them.
  */
 export class MetadataFeed {
   private readonly stream: PeerStream

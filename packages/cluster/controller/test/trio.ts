@@ -27,7 +27,10 @@ class Machine extends SimMachine implements Kept {
   image = createImage()
 }
 
-/** Three nodes in virtual time, each with a controller, a real quorum, and a simple broker that only follows the metadata. */
+/**
+ * Three nodes in virtual time, each with a controller, a real quorum, and a simple broker that only follows the
+ * metadata.
+ */
 export class Trio extends VirtualScenario {
   readonly nodes = new Map<number, Node>()
   private readonly network: SimNetwork

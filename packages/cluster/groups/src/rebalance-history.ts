@@ -20,8 +20,8 @@ export interface SavedRebalances {
 }
 
 /**
- * The last rebalances of a group, and the causes of the current one. It is kept in memory only: a new coordinator starts with an empty history.
- * Each group type has a subclass that determines which partitions moved.
+ * The last rebalances of a group, and the causes of the current one. It is kept in memory only: a new coordinator
+ * starts with an empty history. Each group type has a subclass that determines which partitions moved.
  */
 export class RebalanceHistory {
   private current: RebalanceInProgress | null = null

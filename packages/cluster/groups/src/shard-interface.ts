@@ -66,7 +66,9 @@ export interface GroupShard extends CoordinatorMachine<GroupRequest> {
   tick(nowMs: number, wallMs?: number, earliestMs?: number): GroupDecision
   /** Removes the committed offsets of these partitions. */
   partitionsDeleted(gone: readonly MissingPartitions[]): GroupDecision
-  /** The result of `ShareStateStore.change`: all changes are committed, except perhaps those of the topics in `failed`. */
+  /**
+   * The result of `ShareStateStore.change`: all changes are committed, except perhaps those of the topics in `failed`.
+   */
   shareRoundEnded(round: ShareStateRound, failed: ReadonlySet<Uuid>, nowMs: number): GroupDecision
   /** Recreates delivery state that is missing although the share group has recorded it as ready. */
   shareStateMissing(groupId: string, topicId: Uuid, nowMs: number): GroupDecision

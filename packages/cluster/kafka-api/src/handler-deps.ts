@@ -92,7 +92,10 @@ export interface SharedDeps extends FetchResources {
   readonly sourceClusterId: () => string | null
   /** Whether the records scheduled for a topic have reached `scheduler.max.records`. */
   readonly isScheduleFull: (target: string) => boolean
-  /** Whether this node has caught up with the metadata log since its start, and so knows the current credentials and ACLs. */
+  /**
+   * Whether this node has caught up with the metadata log since its start, and so knows the current credentials and
+   * ACLs.
+   */
   readonly hasCaughtUp: () => boolean
   /** Returns the backup and restore service, or null without remote storage. */
   readonly restores: () => Restores | null

@@ -92,15 +92,18 @@ export class KafkaServer {
     })
   }
 
-  /** Creates the listener for internal clients, which, like nodes, are exempt from authorization and quotas. It advertises the addresses for other nodes. */
+  /**
+   * Creates the listener for internal clients, which, like nodes, are exempt from authorization and quotas. It
+   * advertises the addresses for other nodes.
+   */
   createNodeListener(streams: Pick<ByteStreams, 'listen'>): KafkaListener {
     const { config, security } = this.nodeListener(streams)
     return new ServingListener(this.broker, this.shared, { config, security, clients: 'nodes' })
   }
 
   /**
-   * Creates the listener for clients that nodes run on behalf of their users, with those users' ACLs and quotas. The connecting node has
-   * authenticated the user, and passes the principal as a certificate would.
+   * Creates the listener for clients that nodes run on behalf of their users, with those users' ACLs and quotas. The
+   * connecting node has authenticated the user, and passes the principal as a certificate would.
    */
   createUserListener(streams: Pick<ByteStreams, 'listen'>): KafkaListener {
     const { config, security } = this.nodeListener(streams)

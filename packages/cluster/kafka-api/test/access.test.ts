@@ -1,4 +1,5 @@
-// `packages/node/testing/test/access.slow.test.ts` compares all decisions with those of Apache Kafka. These tests are about what clients notice of a denial.
+// `packages/node/testing/test/access.slow.test.ts` compares all decisions with those of Apache Kafka. These tests are
+// about what clients notice of a denial.
 import { ErrorCode } from '@millrace/base'
 import {
   type Api,

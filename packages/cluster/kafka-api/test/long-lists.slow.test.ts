@@ -1,4 +1,5 @@
-// A request of some megabytes can name a group a million times, or ask for an answer that is a thousand times larger than itself.
+// A request of some megabytes can name a group a million times, or ask for an answer that is a thousand times larger
+// than itself.
 import { ErrorCode, ZERO_UUID } from '@millrace/base'
 import {
   ConsumerGroupDescribeApi,

@@ -37,9 +37,9 @@ import { locateTier } from './tiering/tier-location.ts'
 import { createPartitions, createTopics, deleteTopics, MAX_UNSPLIT_PARTITIONS } from './topics/topics.ts'
 
 /**
- * The controller's decisions as a state machine. `handle` returns the records of a decision and changes nothing; only `replay` changes the
- * state. The records of one `handle` are atomic and must be replayed before the next `handle`. All requests are validated here, so every
- * request gets a response.
+ * The controller's decisions as a state machine. `handle` returns the records of a decision and changes nothing; only
+ * `replay` changes the state. The records of one `handle` are atomic and must be replayed before the next `handle`. All
+ * requests are validated here, so every request gets a response.
  */
 export interface ControllerMachine {
   /** The state on which decisions are based. It includes records that are not committed yet. */

@@ -90,7 +90,10 @@ export interface ReplicaName {
 }
 
 export interface QuarantineReport extends ReplicaName {
-  /** The partition epoch that the broker knew. A report with another epoch is ignored; the broker resends it if it is still true. */
+  /**
+   * The partition epoch that the broker knew. A report with another epoch is ignored; the broker resends it if it is
+   * still true.
+   */
   readonly partitionEpoch: number
   /**
    * True if the broker sees no sign that the replica ever had records: it has no log, or an empty log that is not

@@ -72,8 +72,9 @@ export class Fork {
 }
 
 /**
- * Makes a decision on copies of the state, as one entry and in parts of `size` partitions. Both must give the same state and response, and
- * every prefix must be legal. A controller that takes over after any part must come to the same leaders and replicas.
+ * Makes a decision on copies of the state, as one entry and in parts of `size` partitions. Both must give the same
+ * state and response, and every prefix must be legal. A controller that takes over after any part must come to the same
+ * leaders and replicas.
  */
 // oxlint-disable-next-line max-params -- a request and its circumstances.
 export function compareDivided(from: FollowedImage, properties: Properties, request: Request, size: number): void {

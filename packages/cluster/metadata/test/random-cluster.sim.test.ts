@@ -26,7 +26,10 @@ const SEEDS = [...new Set([...VARIED, ...Array.from({ length: 2 * inject('depth'
 /** A small pool of topic names, so that names are reused. */
 const NAMES = [OFFSETS_TOPIC, ...Array.from({ length: 11 }, (_, at) => `t${at}`)]
 
-/** A model of the brokers' data, which the controller cannot see: the number of acknowledged records in each broker's directory. */
+/**
+ * A model of the brokers' data, which the controller cannot see: the number of acknowledged records in each broker's
+ * directory.
+ */
 interface Log {
   acked: number
   readonly held: Map<string, number>
@@ -36,7 +39,9 @@ function describeLocation(partition: PartitionImage, brokerId: number): string {
   return `${brokerId}/${partition.directories[partition.replicas.indexOf(brokerId)]}`
 }
 
-/** Drives a machine with random actions of brokers and operators and with random failures, next to a model of the data. */
+/**
+ * Drives a machine with random actions of brokers and operators and with random failures, next to a model of the data.
+ */
 class World {
   readonly harness: Harness
   readonly random: Random
@@ -445,7 +450,10 @@ function checkPartition(world: World, partition: PartitionImage): void {
   must(isr.length < enough || elr.length === 0, 'the ELR is empty if the ISR is large enough')
 }
 
-/** Checks that two leaders never share a leader epoch, that epochs never fall, and that a clean leader has all acknowledged records. */
+/**
+ * Checks that two leaders never share a leader epoch, that epochs never fall, and that a clean leader has all
+ * acknowledged records.
+ */
 function checkHistory(world: World, partition: PartitionImage): void {
   const key = nameOf(partition)
   const old = world.shadow.get(key)

@@ -11,8 +11,8 @@ import { majority, sameVoter, voterKey } from './voters.ts'
 const TRANSFER_HEARTBEATS = 5
 
 /**
- * Starts a leadership transfer: the leader accepts no more proposals, sends `to` the whole log, and then asks it to start
- * an election.
+ * Starts a leadership transfer: the leader accepts no more proposals, sends `to` the whole log, and then asks it to
+ * start an election.
  */
 export function startTransfer(node: RaftNode, to: VoterId | null): void {
   const { leadership } = node

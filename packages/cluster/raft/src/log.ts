@@ -58,8 +58,8 @@ export class RaftLog {
   }
 
   /**
-   * The largest index that is at most `index` and whose term is at most `term`, with its term: the last position where the
-   * two logs may match.
+   * The largest index that is at most `index` and whose term is at most `term`, with its term: the last position where
+   * the two logs may match.
    */
   findConflictByTerm(index: number, term: number): { readonly index: number; readonly term: number } {
     let at = Math.min(index, this.lastIndex)

@@ -163,8 +163,8 @@ export type RaftInput =
   /** All writes up to this token are on disk. */
   | { readonly kind: 'persisted'; readonly token: number }
   /**
-   * The disk hangs, is very slow or is full, or it has recovered. With a stalled disk a leader transfers leadership if the others can do
-   * without it, and a voter starts an election only after the others have failed to elect a leader.
+   * The disk hangs, is very slow or is full, or it has recovered. With a stalled disk a leader transfers leadership if
+   * the others can do without it, and a voter starts an election only after the others have failed to elect a leader.
    */
   | { readonly kind: 'disk'; readonly stalled: boolean }
   /** The result of a `read`: consecutive entries beginning at its `from`; empty if they were removed from the log. */

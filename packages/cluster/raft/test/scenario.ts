@@ -8,8 +8,8 @@ import { voterName, parseVoter } from '../src/model/voters-codec.ts'
 type Command = (...words: readonly string[]) => readonly string[]
 
 /**
- * The commands of the scenarios. `deliver` delivers messages until none is left and prints each of them; `quietly …` prints only the
- * changes of roles.
+ * The commands of the scenarios. `deliver` delivers messages until none is left and prints each of them; `quietly …`
+ * prints only the changes of roles.
  */
 export class Scenario {
   #group = new Group({ random: () => 0 })

@@ -1,8 +1,8 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 
 /**
- * Runs a scenario file. Lines with `#` are explanations, lines with `> ` are commands. Below each command is its output, up to the next
- * empty line or command. MILLRACE_REWRITE=1 replaces the expected output with the actual one.
+ * Runs a scenario file. Lines with `#` are explanations, lines with `> ` are commands. Below each command is its
+ * output, up to the next empty line or command. MILLRACE_REWRITE=1 replaces the expected output with the actual one.
  */
 export function runTranscript(
   path: string,

@@ -111,7 +111,9 @@ export class Follower {
     if (this.phase !== 'stopped') this.retryLater()
   }
 
-  /** Stops following in this epoch: the disk cannot accept records, the log is quarantined, or the replica was removed. */
+  /**
+   * Stops following in this epoch: the disk cannot accept records, the log is quarantined, or the replica was removed.
+   */
   unfollow(): void {
     if (this.session !== 0) this.replica.out.message({ kind: 'unfollow', to: this.leader, session: this.session })
     this.phase = 'stopped'

@@ -21,7 +21,10 @@ export class Followers {
     return undefined
   }
 
-  /** Applies the replicas of new metadata. ISR members get the full lag time from now on; other replicas are treated as never caught up. */
+  /**
+   * Applies the replicas of new metadata. ISR members get the full lag time from now on; other replicas are treated as
+   * never caught up.
+   */
   update(replicas: readonly number[], isr: InSyncSet): void {
     const others = new Set([...replicas, ...isr.maximal])
     others.delete(this.replica.brokerId)

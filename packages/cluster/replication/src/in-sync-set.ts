@@ -23,19 +23,20 @@ interface PendingProposal {
 export type ReplyEffect = 'none' | 'committed' | 'reverted' | 'resend'
 
 /**
- * The ISR from the leader's point of view (KIP-497). The controller may apply a proposal, and elect a leader from the new ISR, before the current
- * leader learns of it. Until the outcome is known the leader therefore counts the maximal ISR: the confirmed members and the proposed ones.
- * Otherwise:
+ * The ISR from the leader's point of view (KIP-497). The controller may apply a proposal, and elect a leader from the
+ * new ISR, before the current leader learns of it. Until the outcome is known the leader therefore counts the maximal
+ * ISR: the confirmed members and the proposed ones. Otherwise:
  *
  * 1. Leader A proposes to add C, which has caught up at offset 100. The controller applies that, but its reply is slow.
  * 2. A and B reach offset 110, and A acknowledges the records without C.
  * 3. A fails, and the controller elects C from the ISR. B's acknowledged records are missing at the leader.
  *
- * One proposal is in flight at a time. It ends with a reply that proves its outcome, or with metadata of a later partition epoch, after which the
- * controller would reject it. After any other reply it is resent.
+ * One proposal is in flight at a time. It ends with a reply that proves its outcome, or with metadata of a later
+ * partition epoch, after which the controller would reject it. After any other reply it is resent.
  *
- * A reply can arrive before the metadata of the same change, which may also change min.insync.replicas or the ELR. So the next proposal is based on
- * the reply, but the high watermark waits for the confirmed members until that metadata has arrived.
+ * A reply can arrive before the metadata of the same change, which may also change min.insync.replicas or the ELR. So
+ * the next proposal is based on the reply, but the high watermark waits for the confirmed members until that metadata
+ * has arrived.
  */
 export class InSyncSet {
   /** The ISR according to the latest metadata or reply. */
@@ -148,8 +149,8 @@ export class InSyncSet {
 }
 
 /**
- * Errors after which the proposal is certainly not applied: its partition epoch was current and the change was rejected. After any other error the
- * request, or an earlier copy of it whose response was lost, may have been applied.
+ * Errors after which the proposal is certainly not applied: its partition epoch was current and the change was
+ * rejected. After any other error the request, or an earlier copy of it whose response was lost, may have been applied.
  */
 const NOT_APPLIED: ReadonlySet<number> = new Set([
   ErrorCode.INELIGIBLE_REPLICA,

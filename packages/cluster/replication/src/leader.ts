@@ -18,10 +18,16 @@ import type {
 type Follow = PartitionInput & { readonly kind: 'follow' }
 type Ack = PartitionInput & { readonly kind: 'ack' }
 
-/** A follower that is about to join the ISR may hold back the high watermark for this fraction of `replica.lag.time.max.ms`. */
+/**
+ * A follower that is about to join the ISR may hold back the high watermark for this fraction of
+ * `replica.lag.time.max.ms`.
+ */
 const JOINING_FRACTION = 16
 
-/** This replica as the leader of one leader epoch. Each epoch has its own object, so no session of an earlier epoch can count. */
+/**
+ * This replica as the leader of one leader epoch. Each epoch has its own object, so no session of an earlier epoch can
+ * count.
+ */
 export class Leader {
   readonly epoch: number
   readonly epochStart: number
@@ -260,8 +266,9 @@ export class Leader {
   }
 
   /**
-   * Advances the high watermark as far as the replicas allow; it never decreases. It does not move while the ISR is smaller than min.insync.replicas or the
-   * ELR has members: that is why a replica of the ELR has every committed record (KIP-966).
+   * Advances the high watermark as far as the replicas allow; it never decreases. It does not move while the ISR is
+   * smaller than min.insync.replicas or the ELR has members: that is why a replica of the ELR has every committed
+   * record (KIP-966).
    */
   advanceHighWatermark(): void {
     if (this.replica.isHighWatermarkFrozen?.() === true) return
@@ -272,8 +279,8 @@ export class Leader {
   }
 
   /**
-   * The offset below which every member of the maximal ISR holds the records; -1 while one of them has not sent an ack in this leader epoch.
-   * Followers that are about to join count as well.
+   * The offset below which every member of the maximal ISR holds the records; -1 while one of them has not sent an ack
+   * in this leader epoch. Followers that are about to join count as well.
    */
   private replicatedEnd(): number {
     let end = this.replica.log.ackableEnd

@@ -24,7 +24,10 @@ export class LocalLog {
     this.flushMode = flushMode
   }
 
-  /** The offset up to which this replica may acknowledge records: what is on disk, or in page-cache mode what is in the log. */
+  /**
+   * The offset up to which this replica may acknowledge records: what is on disk, or in page-cache mode what is in the
+   * log.
+   */
   get ackableEnd(): number {
     return this.flushMode === 'fsync' ? this.durableEnd : this.endOffset
   }
@@ -48,7 +51,10 @@ export class LocalLog {
     return this.logStart < covered && covered < endOffset ? epoch : null
   }
 
-  /** The epoch of the last record, -1 for an empty log. Epochs without a record do not count, because only records can diverge. */
+  /**
+   * The epoch of the last record, -1 for an empty log. Epochs without a record do not count, because only records can
+   * diverge.
+   */
   lastEpoch(): number {
     return this.endOffset === this.logStart ? -1 : this.epochAt(this.endOffset - 1)
   }

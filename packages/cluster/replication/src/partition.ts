@@ -338,8 +338,8 @@ function computeRole(brokerId: number, state: PartitionState): 'leader' | 'follo
 }
 
 /**
- * Whether the same leader continues in the very next epoch, as when a follower was reassigned. No other broker can have led in
- * between, so no record is lost, and produce requests that wait for the high watermark keep waiting.
+ * Whether the same leader continues in the very next epoch, as when a follower was reassigned. No other broker can have
+ * led in between, so no record is lost, and produce requests that wait for the high watermark keep waiting.
  */
 function isSameLeadership(leader: Leader, state: PartitionState): boolean {
   return state.leaderEpoch === leader.epoch + 1 && !state.uncleanlyElected

@@ -40,7 +40,10 @@ export class Resignation {
     this.shrunkAt = null
   }
 
-  /** To be called at each tick while the ISR is too small. Returns the followers to offer the partition to, if that is due. */
+  /**
+   * To be called at each tick while the ISR is too small. Returns the followers to offer the partition to, if that is
+   * due.
+   */
   tick(followers: readonly FollowerState[], minInsyncReplicas: number): readonly number[] | null {
     if (this.shrunkAt === null) return null
     const { brokers, clock, log } = this.replica

@@ -11,8 +11,8 @@ export function newSession(random: Random): number {
 }
 
 /**
- * What the leader knows of one follower in the current leader epoch. It is kept when the stream breaks: the follower still has what it
- * acknowledged until its process restarts, and a broken stream alone does not remove it from the ISR.
+ * What the leader knows of one follower in the current leader epoch. It is kept when the stream breaks: the follower
+ * still has what it acknowledged until its process restarts, and a broken stream alone does not remove it from the ISR.
  */
 export class FollowerState implements FollowerProgress {
   readonly brokerId: number

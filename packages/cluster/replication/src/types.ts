@@ -196,17 +196,17 @@ export type FromLeader =
   | AppendHeader
 
 /**
- * An event of one replica. The state machine reads leader epochs of the log from the `EpochHistory` that it was created with, which must always match the log.
- * The contract for the node:
+ * An event of one replica. The state machine reads leader epochs of the log from the `EpochHistory` that it was created
+ * with, which must always match the log. The contract for the node:
  *
- * - `metadata`: only from an image that has this broker's own registration, and again whenever a broker of `replicas` changes. `state` and `brokers` are of
- *   the same image. `brokers` is kept and read later, so it must not change.
- * - After `truncated` the node reports `durable` when the truncation is on disk, even if nothing is appended. A truncation also removes epochs that began
- *   at or above its offset, even if it removes no record.
- * - `peerOpened` and `peerClosed` may be about either of the two streams with that peer. `peerClosed` comes before any event of a new stream.
- *   Messages to a peer without a stream are dropped; the state machine sends them again.
- * - `alterReply` with `lost` comes once for each request whose response can no longer arrive. The retry may wait for the next stream.
- *   The controller ignores an AlterPartition from a stream that it knows to be closed.
+ * - `metadata`: only from an image that has this broker's own registration, and again whenever a broker of `replicas`
+ *   changes. `state` and `brokers` are of the same image. `brokers` is kept and read later, so it must not change.
+ * - After `truncated` the node reports `durable` when the truncation is on disk, even if nothing is appended. A
+ *   truncation also removes epochs that began at or above its offset, even if it removes no record.
+ * - `peerOpened` and `peerClosed` may be about either of the two streams with that peer. `peerClosed` comes before any
+ *   event of a new stream. Messages to a peer without a stream are dropped; the state machine sends them again.
+ * - `alterReply` with `lost` comes once for each request whose response can no longer arrive. The retry may wait for
+ *   the next stream. The controller ignores an AlterPartition from a stream that it knows to be closed.
  */
 export type PartitionInput =
   | { readonly kind: 'metadata'; readonly state: PartitionState; readonly brokers: ReadonlyMap<number, BrokerState> }
@@ -241,7 +241,10 @@ export type PartitionInput =
   | { readonly kind: 'fromLeader'; readonly from: number; readonly message: FromLeader }
   | { readonly kind: 'peerOpened'; readonly peer: number }
   | { readonly kind: 'peerClosed'; readonly peer: number }
-  /** The peer has not responded for a session timeout. A leader removes it from the ISR at once; it can join again after a new Follow. */
+  /**
+   * The peer has not responded for a session timeout. A leader removes it from the ISR at once; it can join again after
+   * a new Follow.
+   */
   | { readonly kind: 'peerLost'; readonly peer: number }
   | { readonly kind: 'alterReply'; readonly requestId: number; readonly result: AlterResult }
   /**
@@ -249,15 +252,18 @@ export type PartitionInput =
    * ISR, and the controller replaces a leader.
    */
   | { readonly kind: 'writabilityChanged'; readonly unwritable: boolean }
-  /** A follower whose disk is full compares its log with the leader's and adopts its log start, which may free space. */
+  /**
+   * A follower whose disk is full compares its log with the leader's and adopts its log start, which may free space.
+   */
   | { readonly kind: 'probe' }
   /** `PartitionConfig.isHighWatermarkFrozen` is no longer true. */
   | { readonly kind: 'released' }
   | { readonly kind: 'tick'; readonly nowUs: number }
 
 /**
- * What the node must do after a step, in this order: truncate, change the log's state, send, complete waiting requests. Each state machine has one
- * such object and overwrites it in the next step. `send`, its messages and `alter` never change, so they may be kept.
+ * What the node must do after a step, in this order: truncate, change the log's state, send, complete waiting requests.
+ * Each state machine has one such object and overwrites it in the next step. `send`, its messages and `alter` never
+ * change, so they may be kept.
  */
 export interface PartitionOutput {
   /** Truncate the log to this offset, then call `step` with `truncated` before any other input. */
@@ -372,7 +378,10 @@ export interface PartitionInspection {
   readonly generation: number
   /** Leader: the ISR according to the latest metadata; empty in other roles. */
   readonly confirmedIsr: readonly number[]
-  /** Leader: all replicas that are or may already be in the ISR, for whose acks the high watermark waits; empty in other roles. */
+  /**
+   * Leader: all replicas that are or may already be in the ISR, for whose acks the high watermark waits; empty in other
+   * roles.
+   */
   readonly maximalIsr: readonly number[]
   /** Leader: what each other replica acknowledged, connected or not; empty in other roles. */
   readonly followerAcks: readonly FollowerAck[]

@@ -205,7 +205,9 @@ export class Scenario {
       this.nodes.get(id)?.metadata(this.known(), new Map(this.brokers))
   }
 
-  /** Moves replicas from the ISR to the ELR while the ISR is below the minimum. The leader stays the same until `elect`. */
+  /**
+   * Moves replicas from the ISR to the ELR while the ISR is below the minimum. The leader stays the same until `elect`.
+   */
   private fence(who: readonly number[], to: string | undefined): void {
     const state = this.known()
     for (const id of who) this.brokers.set(id, { ...(this.brokers.get(id) as BrokerState), eligible: false })

@@ -1,5 +1,5 @@
-// The messages between a broker and the active controller, on one connection that the broker opens: BrokerFrame to the controller,
-// ControllerFrame to the broker. Ids have Kafka's text form (22 characters of URL-safe base64).
+// The messages between a broker and the active controller, on one connection that the broker opens: BrokerFrame to the
+// controller, ControllerFrame to the broker. Ids have Kafka's text form (22 characters of URL-safe base64).
 import { ControllerAddress } from './hello.ts'
 import {
   bool,
@@ -40,7 +40,10 @@ export const QuarantinedPartition = proto('QuarantinedPartition', {
   topicId: field(1, string),
   partition: field(2, uint32),
   reason: field(3, string),
-  /** The partition epoch that the broker knows. The controller ignores a report with another epoch, and the broker resends it if it is still true. */
+  /**
+   * The partition epoch that the broker knows. The controller ignores a report with another epoch, and the broker
+   * resends it if it is still true.
+   */
   partitionEpoch: field(4, sint32),
   /**
    * True if the broker sees no sign that the replica ever had records: it has no log, or an empty log that is not
@@ -110,8 +113,8 @@ export const Register = proto('Register', {
   /** The paths of `offlineDirectories`, in the same order. */
   offlinePaths: repeated(12, string),
   /**
-   * The generations of the directories that have one. A smaller generation than the controller knows means that the directory was restored from an
-   * older copy.
+   * The generations of the directories that have one. A smaller generation than the controller knows means that the
+   * directory was restored from an older copy.
    */
   generations: repeated(13, DirectoryGeneration),
   /** The term of the entry at `appliedIndex`. Older releases do not send it. */
@@ -339,7 +342,9 @@ export const ControllerFrame = frame('ControllerFrame', {
     proto('MetadataRecords', {
       entries: repeated(
         1,
-        /** A committed entry of the metadata log. The payload is a batch of metadata records, see the metadata package. */
+        /**
+         * A committed entry of the metadata log. The payload is a batch of metadata records, see the metadata package.
+         */
         proto('MetadataEntry', {
           index: field(1, uint64),
           term: field(2, uint64),

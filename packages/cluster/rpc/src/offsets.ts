@@ -1,5 +1,5 @@
-// A group coordinator queries the leaders of partitions of which it has no replica. Each connection has one request and its response, and is
-// then closed by the coordinator.
+// A group coordinator queries the leaders of partitions of which it has no replica. Each connection has one request and
+// its response, and is then closed by the coordinator.
 import { field, proto, repeated, string, type TypeOf, uint32, uint64 } from './proto-message.ts'
 
 export const AskedPartition = proto('AskedPartition', {
@@ -9,7 +9,10 @@ export const AskedPartition = proto('AskedPartition', {
   offsets: repeated(3, uint64),
 })
 
-/** Broker → leader, on its own connection (`Hello.purpose` is `offsets`): requests the start and end offsets of these partitions. */
+/**
+ * Broker → leader, on its own connection (`Hello.purpose` is `offsets`): requests the start and end offsets of these
+ * partitions.
+ */
 export const OffsetsRequest = proto('OffsetsRequest', { partitions: repeated(1, AskedPartition) })
 export type OffsetsRequest = TypeOf<typeof OffsetsRequest>
 

@@ -244,7 +244,10 @@ export type OneOf<C extends Cases> = {
   [K in keyof C & string]: { readonly kind: K } & Omit<TypeOf<C[K][1]>, never>
 }[keyof C & string]
 
-/** A frame with exactly one of several messages, which `kind` names. In the .proto file it is a message with one `oneof`. */
+/**
+ * A frame with exactly one of several messages, which `kind` names. In the .proto file it is a message with one
+ * `oneof`.
+ */
 export interface ProtoFrame<T> {
   readonly name: string
   readonly cases: Cases

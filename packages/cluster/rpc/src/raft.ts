@@ -88,7 +88,10 @@ export const RaftFrame = frame('RaftFrame', {
     proto('AppendEntriesReply', {
       term: field(1, uint64),
       success: field(2, bool),
-      /** On success: the last index that matches the leader's log and is on disk. On rejection: an index where the logs may match. */
+      /**
+       * On success: the last index that matches the leader's log and is on disk. On rejection: an index where the logs
+       * may match.
+       */
       index: field(3, uint64),
       /** On rejection: the term of the entry at `index`. */
       hintTerm: field(4, uint64),

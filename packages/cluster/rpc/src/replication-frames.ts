@@ -17,8 +17,8 @@ const numberKey = (tag: number): number => tag << 3
 const MORE_TAG = 6
 
 /**
- * Encodes a frame in pieces without copying the batches. Joined, the pieces can be decoded by `LeaderFrame.decode`, and the batches of an
- * append arrive as one byte field.
+ * Encodes a frame in pieces without copying the batches. Joined, the pieces can be decoded by `LeaderFrame.decode`, and
+ * the batches of an append arrive as one byte field.
  */
 export function encodeLeaderFrame({ refused, diverging, accepted, append, progress }: LeaderFrame): Uint8Array[] {
   const pieces: Uint8Array[] = []
@@ -82,7 +82,10 @@ function appendHead({ session, baseOffset, highWatermark, logStart, more, batche
   return to.bytes
 }
 
-/** Encodes acks or progress messages. Both have a session, an offset and the log start, and their length fits into one byte. */
+/**
+ * Encodes acks or progress messages. Both have a session, an offset and the log start, and their length fits into one
+ * byte.
+ */
 function encodeAll<M extends { readonly session: number; readonly logStart: number }>(
   key: number,
   messages: readonly M[],

@@ -70,8 +70,8 @@ export const AcceptedMessage = proto('AcceptedMessage', {
   producers: optional(6, bytes),
 })
 /**
- * The follower's log diverges from the leader's. The message has the leader's largest epoch that is not later than the follower's, and the end
- * offset of that epoch.
+ * The follower's log diverges from the leader's. The message has the leader's largest epoch that is not later than the
+ * follower's, and the end offset of that epoch.
  */
 export const DivergingMessage = proto('DivergingMessage', {
   session: field(1, uint64),
@@ -83,7 +83,10 @@ export const DivergingMessage = proto('DivergingMessage', {
 export const RefusedMessage = proto('RefusedMessage', {
   session: field(1, uint64),
   code: field(2, RefusedCode),
-  /** With `outOfRange`: the follower has missed tombstones or transaction markers, and must copy the log again from this offset. */
+  /**
+   * With `outOfRange`: the follower has missed tombstones or transaction markers, and must copy the log again from this
+   * offset.
+   */
   restartAt: optional(3, uint64),
 })
 /** Announces a new high watermark or log start when there is no Append to carry it. */
@@ -93,8 +96,8 @@ export const ProgressMessage = proto('ProgressMessage', {
   logStart: field(3, uint64),
 })
 /**
- * `batches` are complete record batches one after the other, in one or several byte fields. A batch that is too large for a frame is sent
- * alone, in pieces: `more` means that the next Append of the session continues it.
+ * `batches` are complete record batches one after the other, in one or several byte fields. A batch that is too large
+ * for a frame is sent alone, in pieces: `more` means that the next Append of the session continues it.
  */
 export const AppendMessage = proto('AppendMessage', {
   session: field(1, uint64),
@@ -107,8 +110,8 @@ export const AppendMessage = proto('AppendMessage', {
 })
 
 /**
- * Leader → follower: one frame with the messages of a turn for all partitions, in the order of the lists, with at most about 1 MiB of
- * batches.
+ * Leader → follower: one frame with the messages of a turn for all partitions, in the order of the lists, with at most
+ * about 1 MiB of batches.
  */
 export const LeaderFrame = proto('LeaderFrame', {
   refused: repeated(1, RefusedMessage),

@@ -59,7 +59,10 @@ function anyValue(type: unknown): fc.Arbitrary<unknown> {
   }
 }
 
-/** Converts a value for the reference implementation: enum words become numbers, and missing optional fields are left out. */
+/**
+ * Converts a value for the reference implementation: enum words become numbers, and missing optional fields are left
+ * out.
+ */
 function forReference(message: Message, value: Record<string, unknown>): Record<string, unknown> {
   const out: Record<string, unknown> = {}
   for (const [name, { type, rule }] of Object.entries(message.fields)) {

@@ -10,8 +10,9 @@ import type { Codec, Compute, Done } from '@millrace/base'
 const MAX_CONCURRENT = 4
 
 /**
- * Compression and decompression. gzip and zstd run on the thread pool. snappy and LZ4 run on this thread, in a later turn of the event loop, because moving the bytes
- * to another thread costs more than the work. No codec produces more than `limit` bytes, whatever size the input states.
+ * Compression and decompression. gzip and zstd run on the thread pool. snappy and LZ4 run on this thread, in a later
+ * turn of the event loop, because moving the bytes to another thread costs more than the work. No codec produces more
+ * than `limit` bytes, whatever size the input states.
  */
 export class NodeCompute implements Compute {
   private running = 0

@@ -32,8 +32,9 @@ export class CryptoRandom implements Random {
 }
 
 /**
- * Random numbers that depend only on the seed. A fork depends on the seed, the label and the number of earlier forks with that label, but not on the
- * numbers drawn so far. So an additional draw in one place does not change the numbers in another.
+ * Random numbers that depend only on the seed. A fork depends on the seed, the label and the number of earlier forks
+ * with that label, but not on the numbers drawn so far. So an additional draw in one place does not change the numbers
+ * in another.
  */
 export class SeededRandom implements Random {
   private readonly seed: string

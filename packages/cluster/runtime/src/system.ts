@@ -1,4 +1,5 @@
-// All differences between operating systems, as Node and libuv expose them. Other code tests for a capability, never for the name of a system.
+// All differences between operating systems, as Node and libuv expose them. Other code tests for a capability, never
+// for the name of a system.
 import type { IoErrorCode } from '@millrace/base'
 
 /** The capabilities of an operating system. */
@@ -33,7 +34,10 @@ export interface System {
   readonly levelFlushesDrive: boolean
   /** Whether LevelDB's errors are localized. They have no codes, so {@link LEVEL_FAILURES} may not recognise them. */
   readonly translatesErrors: boolean
-  /** Whether a process can be stopped gracefully, or paused, with a signal. On Windows every signal from another process kills it. */
+  /**
+   * Whether a process can be stopped gracefully, or paused, with a signal. On Windows every signal from another process
+   * kills it.
+   */
   readonly hasSignals: boolean
   /**
    * The `spawn` options for a background process that only its parent can stop, and Ctrl-C cannot. On Windows,

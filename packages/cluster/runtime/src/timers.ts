@@ -12,12 +12,12 @@ const ROUNDS_PER_TURN = 16
 /**
  * Timers of Node's event loop.
  *
- * `after` has the resolution of `setTimeout`, 1 ms, and never runs early by the monotonic clock. With a delay of 0 it runs when the current input is
- * processed.
+ * `after` has the resolution of `setTimeout`, 1 ms, and never runs early by the monotonic clock. With a delay of 0 it
+ * runs when the current input is processed.
  *
- * `endOfTurn` uses `setImmediate`: Node runs it after the poll phase, when the data of all sockets and the results of all disk
- * calls that were ready have been handled. `process.nextTick` or a microtask would run between two sockets, so nothing would be
- * batched. Callbacks that are registered by such a callback run in the same turn, up to a limit.
+ * `endOfTurn` uses `setImmediate`: Node runs it after the poll phase, when the data of all sockets and the results of
+ * all disk calls that were ready have been handled. `process.nextTick` or a microtask would run between two sockets, so
+ * nothing would be batched. Callbacks that are registered by such a callback run in the same turn, up to a limit.
  */
 export class SystemTimers implements Timers {
   private readonly clock: Clock

@@ -1,5 +1,5 @@
-// Uses a log with many segments, offsets above 2^32 and many leader epochs, and prints how long each operation blocks the event loop.
-// node packages/cluster/storage/bench/large-log.ts [SEGMENTS] [retain|truncate|compact|delete]
+// Uses a log with many segments, offsets above 2^32 and many leader epochs, and prints how long each operation blocks
+// the event loop. node packages/cluster/storage/bench/large-log.ts [SEGMENTS] [retain|truncate|compact|delete]
 import { existsSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { encodeBatch } from '@millrace/records'

@@ -53,8 +53,8 @@ export interface LogEvents {
   /** Called when the disk fails. The log rejects reads and appends from then on. */
   failed(error: IoError): void
   /**
-   * Returns the last offset of the producer's last batch, or null if the producer is unknown. Compaction keeps the header of that
-   * batch. Without this method it keeps the headers of all producers.
+   * Returns the last offset of the producer's last batch, or null if the producer is unknown. Compaction keeps the
+   * header of that batch. Without this method it keeps the headers of all producers.
    */
   lastBatchOf?(producerId: number): number | null
   /**
@@ -101,8 +101,8 @@ export interface ReadMemory {
 }
 
 /**
- * State that the owner of a log derives from its batch headers. The log calls these methods for every change. Snapshots of the state are
- * stored beside the segments (Kafka's producer snapshots), so that startup need not read the log.
+ * State that the owner of a log derives from its batch headers. The log calls these methods for every change. Snapshots
+ * of the state are stored beside the segments (Kafka's producer snapshots), so that startup need not read the log.
  */
 export interface BatchObserver {
   /**
@@ -117,7 +117,10 @@ export interface BatchObserver {
   replay(bytes: Uint8Array, at: number): void
   /** Applies a batch that has just been appended. */
   appended(bytes: Uint8Array, at: number): void
-  /** The log was truncated to `endOffset`. Returns false if the state cannot be reverted; then `load` and `replay` are called. */
+  /**
+   * The log was truncated to `endOffset`. Returns false if the state cannot be reverted; then `load` and `replay` are
+   * called.
+   */
   truncated(endOffset: number): boolean
   snapshot(): Uint8Array
   /**
@@ -134,7 +137,10 @@ export interface BatchObserver {
    * truncation could remove the marker. Compaction uses this method if it exists.
    */
   firstUndecidedOffset?(highWatermark: number): number
-  /** Whether the producer's batch at `offset` belongs to an aborted transaction. Without this method compaction keeps all records of transactions. */
+  /**
+   * Whether the producer's batch at `offset` belongs to an aborted transaction. Without this method compaction keeps
+   * all records of transactions.
+   */
   isAborted?(producerId: number, offset: number): boolean
 }
 
@@ -256,8 +262,8 @@ export interface PartitionLog extends CompactedLog {
   /** Like `readVerified`, but also below the log start, as long as the log has those segments. */
   readPinned(from: number, maxBytes: number, below: number, done: Done<LogSlice>, memory: ReadMemory): LogSlice | null
   /**
-   * Reads only from the tail cache, without a copy. The parts are valid until the next append to any log of the directory. Returns null if
-   * the cache does not have `from`, or the log cannot be read.
+   * Reads only from the tail cache, without a copy. The parts are valid until the next append to any log of the
+   * directory. Returns null if the cache does not have `from`, or the log cannot be read.
    */
   peek(from: number, maxBytes: number, below: number): LogSlice | null
   /**
@@ -266,7 +272,9 @@ export interface PartitionLog extends CompactedLog {
    * `IoError`.
    */
   truncate(offset: number): void
-  /** Removes all records and continues at `offset`. A follower does this if its leader's log start is above its own end. */
+  /**
+   * Removes all records and continues at `offset`. A follower does this if its leader's log start is above its own end.
+   */
   truncateFullyAt(offset: number): void
   /**
    * Raises `logStart`, for DeleteRecords or to follow the leader. Segments entirely below it are removed, mostly in the
@@ -275,7 +283,9 @@ export interface PartitionLog extends CompactedLog {
   advanceLogStart(offset: number): void
   /** The largest known epoch at or below `epoch`, and its end offset; null if there is none. */
   epochEnd(epoch: number): EpochEnd | null
-  /** Finds the first record at or after `timestamp`, or null. The caller handles the special timestamps of ListOffsets. */
+  /**
+   * Finds the first record at or after `timestamp`, or null. The caller handles the special timestamps of ListOffsets.
+   */
   offsetForTimestamp(timestamp: number, done: Done<TimestampHit | null>): void
   /** The record with the max timestamp, or null for an empty log. */
   maxTimestamp(done: Done<TimestampHit | null>): void
@@ -323,7 +333,10 @@ export interface OpenedLogs {
   readonly damaged: readonly DamagedLog[]
   /** Partitions that lost an incomplete write at their end. No acknowledged record is missing. */
   readonly torn: readonly TornLog[]
-  /** `<topic>-<partition>` of unknown partition directories that cannot be read. They may have been moved here from another log directory. */
+  /**
+   * `<topic>-<partition>` of unknown partition directories that cannot be read. They may have been moved here from
+   * another log directory.
+   */
   readonly unreadable?: readonly string[]
 }
 
@@ -345,9 +358,14 @@ export interface TornLog {
 export interface LogDirectory {
   readonly path: string
   readonly directoryId: Uuid
-  /** Opens all logs, and recovers them after a crash. A partition whose topic id `known` rejects is moved to `stray/`. */
+  /**
+   * Opens all logs, and recovers them after a crash. A partition whose topic id `known` rejects is moved to `stray/`.
+   */
   open(done: Done<OpenedLogs>): void
-  /** Signals shutdown. An `open` that waits for free disk space fails with ENOSPC, and a disk that stays stalled is abandoned. */
+  /**
+   * Signals shutdown. An `open` that waits for free disk space fails with ENOSPC, and a disk that stays stalled is
+   * abandoned.
+   */
   stopWaiting(): void
   /** Creates a log. Its directory and `partition.metadata` are on disk when `done` is called. */
   create(request: CreateLog, done: Done<PartitionLog>): void
@@ -364,8 +382,8 @@ export interface LogDirectory {
   replace(log: PartitionLog, offset: number, done: Done<PartitionLog>): void
   /**
    * Compacts the logs that need it, one after another in the background, the dirtiest first. Does nothing while a
-   * compaction runs. Compacts only below the high watermark, in synced segments that get no more appends. Offsets do not change. A gap
-   * (`isGap`) replaces removed batches, so that the batches of a log are always contiguous.
+   * compaction runs. Compacts only below the high watermark, in synced segments that get no more appends. Offsets do
+   * not change. A gap (`isGap`) replaces removed batches, so that the batches of a log are always contiguous.
    */
   compact(settings: CompactionSettings): void
   readonly compaction: CompactionCounts
@@ -382,7 +400,10 @@ export interface LogDirectory {
   readonly totalBytes: number
   /** The free space at which a full directory accepts records again. */
   readonly neededBytes: number
-  /** The disk has less free space than the reserve, or a write failed for lack of space. Appends are rejected until space is free again. */
+  /**
+   * The disk has less free space than the reserve, or a write failed for lack of space. Appends are rejected until
+   * space is free again.
+   */
   readonly full: boolean
   /**
    * Whether a disk call has exceeded `stallTimeoutMs`. Until it completes, anything that needs a synchronous call fails
@@ -475,7 +496,10 @@ export interface StoredMarks {
   readonly compaction: Mark | null
 }
 
-/** What replication must know about the records that compaction has removed, here or in the log that this one was copied from. */
+/**
+ * What replication must know about the records that compaction has removed, here or in the log that this one was copied
+ * from.
+ */
 export interface CompactedLog {
   /** Below this offset the log may lack tombstones and transaction markers; 0 if it lacks none. */
   readonly purgedEnd: number
@@ -598,8 +622,8 @@ export interface LogCopy<Log> {
    */
   catchUp(done: Done<void>): void
   /**
-   * Copies the rest after a successful `catchUp`; the source must get no more changes. The result is a log of the target directory that
-   * equals the source and survives a power failure.
+   * Copies the rest after a successful `catchUp`; the source must get no more changes. The result is a log of the
+   * target directory that equals the source and survives a power failure.
    */
   finish(highWatermark: number, done: Done<Log>): void
   /** Stops copying. Removes the copied files, unless `finish` has turned them into a log. */

@@ -89,8 +89,8 @@ class Hang extends Error {}
 type Tree = Map<string, Node | 'folder'>
 
 /**
- * A simulated disk with a page cache. `crash` keeps all synced data, and a random part of the rest: sectors, sizes and names. `fault`
- * injects errors.
+ * A simulated disk with a page cache. `crash` keeps all synced data, and a random part of the rest: sectors, sizes and
+ * names. `fault` injects errors.
  */
 export class CrashDisk implements Disk {
   /** Called with each operation and its path. Returns an error code to make it fail. */
@@ -392,7 +392,10 @@ function removeAll(tree: Tree, path: string): void {
   for (const name of Array.from(tree.keys())) if (name === path || name.startsWith(`${path}/`)) tree.delete(name)
 }
 
-/** Restores each sector to its synced or its latest content, and the size to a value between the synced and the latest one. */
+/**
+ * Restores each sector to its synced or its latest content, and the size to a value between the synced and the latest
+ * one.
+ */
 function tear(node: Node, random: TestRandom): void {
   const { durable, content } = node
   const low = Math.min(durable.length, content.length)

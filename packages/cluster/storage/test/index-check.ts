@@ -16,8 +16,9 @@ const OFFSET_ENTRY_BYTES = 8
 const TIME_ENTRY_BYTES = 12
 
 /**
- * The errors that Apache Kafka's DumpLogSegments would report for the files of a closed log. It always opens both indexes of a segment, and
- * compares each offset entry with the batch at its position, and each time entry with the records of its batch.
+ * The errors that Apache Kafka's DumpLogSegments would report for the files of a closed log. It always opens both
+ * indexes of a segment, and compares each offset entry with the batch at its position, and each time entry with the
+ * records of its batch.
  */
 export function complaintsAbout(disk: CrashDisk, dir: string): string[] {
   const names = disk

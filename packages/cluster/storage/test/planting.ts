@@ -35,7 +35,10 @@ export function plant<T extends object, Name extends string>(
   undo.push(() => Reflect.set(owner.prototype, name, right))
 }
 
-/** Whether one of the first seeds violates an invariant. A `TypeError` only shows that the planted bug no longer fits the code. */
+/**
+ * Whether one of the first seeds violates an invariant. A `TypeError` only shows that the planted bug no longer fits
+ * the code.
+ */
 export function isFound(seeds: number, run: (seed: number) => void): boolean {
   for (let seed = 1; seed <= seeds; seed++)
     try {

@@ -1,4 +1,5 @@
-// Plants bugs into the journal, one at a time. The random operations must find each of them, or they would prove nothing.
+// Plants bugs into the journal, one at a time. The random operations must find each of them, or they would prove
+// nothing.
 import type { Done } from '@millrace/base'
 import { afterEach, describe, expect, it, vi } from 'vitest'
 import { ShortageReporter } from '../src/disk/shortages.ts'

@@ -114,7 +114,9 @@ export class Scenario {
     return { ...SMALL, ...(Object.fromEntries(drawn) as Partial<LogConfig>) }
   }
 
-  /** Runs random operations and then a crash. Throws if a durable record is missing or another invariant is violated. */
+  /**
+   * Runs random operations and then a crash. Throws if a durable record is missing or another invariant is violated.
+   */
   run(steps: number): void {
     for (let i = 0; i < steps; i++) this.step()
     this.crash()

@@ -121,14 +121,17 @@ export class ProducerStates {
     return this.table.bytes + this.stagedTable.bytes + this.undoLog.bytes + this.aborted.bytes
   }
 
-  /** The first offset of the oldest open transaction; Infinity when there is none. `read_committed` consumers stop there. */
+  /**
+   * The first offset of the oldest open transaction; Infinity when there is none. `read_committed` consumers stop
+   * there.
+   */
   get firstOpenOffset(): number {
     return this.open.firstOffset
   }
 
   /**
-   * Checks a batch on the leader. An accepted batch is taken into account by the following checks. Allocates no memory for accepted
-   * batches. `unknownProducers` decides where an unknown producer may begin.
+   * Checks a batch on the leader. An accepted batch is taken into account by the following checks. Allocates no memory
+   * for accepted batches. `unknownProducers` decides where an unknown producer may begin.
    */
   check(
     batch: ProducerBatch,
@@ -194,7 +197,10 @@ export class ProducerStates {
     return checkKnownMarker(this.table, this.table.rowOf(marker.producerId), marker)
   }
 
-  /** Whether the producer has an open transaction in this epoch, so that a further batch needs no verification by the coordinator. */
+  /**
+   * Whether the producer has an open transaction in this epoch, so that a further batch needs no verification by the
+   * coordinator.
+   */
   isInTransaction({ producerId, producerEpoch }: Pick<ProducerBatch, 'producerId' | 'producerEpoch'>): boolean {
     const table = this.stagedTable.rowOf(producerId) >= 0 ? this.stagedTable : this.table
     const row = table.rowOf(producerId)
@@ -382,7 +388,10 @@ export class ProducerStates {
     return row < 0 || table.count(row) === 0 ? null : table.lastOffset(row)
   }
 
-  /** All producers; those with an open transaction come first, the oldest one first. Do not change the state during the iteration. */
+  /**
+   * All producers; those with an open transaction come first, the oldest one first. Do not change the state during the
+   * iteration.
+   */
   *producers(): Generator<ProducerView, void> {
     const { table } = this
     for (const producerId of this.open.producerIds()) yield table.view(table.rowOf(producerId))

@@ -12,8 +12,9 @@ const MAX_FREED_BUCKETS = 6
 const NEIGHBOR_BITS = 6
 
 /**
- * Producer rows with an index by producer id. The index is a hash table with one bucket per row, which grows and shrinks by one bucket at a time
- * (linear hashing). A `Map` rehashes all of its entries at once, which stops the event loop when there are millions.
+ * Producer rows with an index by producer id. The index is a hash table with one bucket per row, which grows and
+ * shrinks by one bucket at a time (linear hashing). A `Map` rehashes all of its entries at once, which stops the event
+ * loop when there are millions.
  */
 export class ProducerTable extends ProducerRows {
   /** The first row of each bucket. */

@@ -284,7 +284,8 @@ describe('the coordinator', () => {
     expect(coordinator.add(next)).toBe(NONE)
   })
 
-  // A prepared transaction that survives the restart of its client (KIP-939) can't be tested: no released protocol version has it.
+  // A prepared transaction that survives the restart of its client (KIP-939) can't be tested: no released protocol
+  // version has it.
 })
 
 describe('a replica', () => {

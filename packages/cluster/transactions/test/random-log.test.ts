@@ -1,5 +1,5 @@
-// Applies random batches, markers, failed writes, truncations, expirations, snapshots and restarts to a leader, a follower and a
-// model.
+// Applies random batches, markers, failed writes, truncations, expirations, snapshots and restarts to a leader, a
+// follower and a model.
 import { overrideLimits } from '@millrace/base'
 import * as fc from 'fast-check'
 import { expect, inject, test } from 'vitest'

@@ -9,14 +9,20 @@ import { type Signal, type TableToRead, WINDOW_CLOSE, WINDOW_OPEN } from './sign
 import type { TableEvents } from './table-events.ts'
 import type { Table } from './types.ts'
 
-/** The database's part of incremental snapshots. A `retriable` error closes the connection; any other error skips the table. */
+/**
+ * The database's part of incremental snapshots. A `retriable` error closes the connection; any other error skips the
+ * table.
+ */
 export interface ChunkSource {
   /** Inserts a row into the signaling table, in its own transaction. */
   insertSignal(signal: Signal): Promise<void>
   deleteSignal(id: string): Promise<void>
   /** The current structure of a table. */
   describe(name: string): Promise<DescribedTable>
-  /** The next rows in their current state; null if there are none. Rejects with `TableLocked` instead of blocking for long. */
+  /**
+   * The next rows in their current state; null if there are none. Rejects with `TableLocked` instead of blocking for
+   * long.
+   */
   readChunk(request: ChunkRequest): Promise<Chunk | null>
 }
 
@@ -78,7 +84,10 @@ async function readWindow(snapshot: IncrementalSnapshot, source: ChunkSource, co
   await source.insertSignal({ id: `${id}-close`, type: WINDOW_CLOSE, data: JSON.stringify(closed) })
 }
 
-/** The columns to sort the chunks by, and those that identify a row in change events. Throws with the reason if there are none. */
+/**
+ * The columns to sort the chunks by, and those that identify a row in change events. Throws with the reason if there
+ * are none.
+ */
 export function chunkColumns(
   table: Table,
   { columns }: TableEvents,

@@ -18,7 +18,10 @@ interface MissingTablesDeps<Kind extends string> {
   readonly signals: string | null
 }
 
-/** Reports the include and exclude list entries that match nothing. It keeps searching while there are any, because tables may be created later. */
+/**
+ * Reports the include and exclude list entries that match nothing. It keeps searching while there are any, because
+ * tables may be created later.
+ */
 export class MissingTables<Kind extends string> {
   private readonly deps: MissingTablesDeps<Kind>
   private text = ''

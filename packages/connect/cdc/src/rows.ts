@@ -48,7 +48,9 @@ const NEUTRAL_TIMES: Readonly<Record<string, string>> = {
   'io.debezium.time.IsoTimestamp': '1970-01-01T00:00:00Z',
 }
 
-/** The fallback for a NOT NULL value that the log omits: the column's default, else 0, empty or false, as in Debezium. */
+/**
+ * The fallback for a NOT NULL value that the log omits: the column's default, else 0, empty or false, as in Debezium.
+ */
 export function zeroValue(schema: Schema, scale?: number): unknown {
   if (schema.optional === true) return null
   if (schema.default !== undefined) return schema.default

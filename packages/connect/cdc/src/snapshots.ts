@@ -19,7 +19,10 @@ export function snapshotFilter(
   return ({ path }) => isChosen(path.join('.')) && !signals.has(path)
 }
 
-/** Sorts tables in the order of `table.include.list`, as Debezium does. Tables that match the same entry keep their order. */
+/**
+ * Sorts tables in the order of `table.include.list`, as Debezium does. Tables that match the same entry keep their
+ * order.
+ */
 export function inSnapshotOrder<One extends Pick<Table, 'path'>>(
   tables: readonly One[],
   config: EventConfig,
@@ -50,8 +53,8 @@ export interface MarkedRow<From> extends Pick<HeldRow<From>, 'table' | 'row'> {
 }
 
 /**
- * Marks the first and last row of each table and of the whole snapshot, as Debezium does. Each row is held back until the next one arrives, because only then is it
- * known whether it was the last one. `From` identifies a table.
+ * Marks the first and last row of each table and of the whole snapshot, as Debezium does. Each row is held back until
+ * the next one arrives, because only then is it known whether it was the last one. `From` identifies a table.
  */
 export class MarkedRows<From> {
   /** How many rows were returned. */

@@ -151,7 +151,10 @@ export class TableEvents {
     return records.length === 0 ? [] : [...records, this.record(key, NOTHING, change)]
   }
 
-  /** A primary key update: for consumers, the old row is deleted and a new one is created. Headers carry the other key, as in Debezium. */
+  /**
+   * A primary key update: for consumers, the old row is deleted and a new one is created. Headers carry the other key,
+   * as in Debezium.
+   */
   private primaryKeyUpdate(oldKey: Data, newKey: Data, change: Change): readonly SourceRecord[] {
     const first = { ...change, sourceOffset: change.previousOffset, endsTransaction: false, after: null }
     const withHeader = (key: string, data: Data) => (record: SourceRecord) => {

@@ -33,7 +33,9 @@ export interface ColumnType {
 /** A row by column name, with values that conform to the columns' schemas. */
 export type Row = Readonly<Record<string, unknown>>
 
-/** Debezium's operation codes: a row was created, updated, deleted or read in a snapshot, or the table was truncated. */
+/**
+ * Debezium's operation codes: a row was created, updated, deleted or read in a snapshot, or the table was truncated.
+ */
 export type Operation = 'c' | 'u' | 'd' | 'r' | 't'
 
 /** A change of one row, or of a whole table. */

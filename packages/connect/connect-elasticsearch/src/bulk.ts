@@ -7,7 +7,10 @@ import { type SearchResponse, ClusterBusyError, failureReason, type SearchServer
 
 export type Outcome =
   | { readonly kind: 'stored' }
-  /** The document has a newer version, or is already in the data stream. The version is 0 if the server does not report it. */
+  /**
+   * The document has a newer version, or is already in the data stream. The version is 0 if the server does not report
+   * it.
+   */
   | { readonly kind: 'outdated'; readonly version: bigint }
   /** The server rejects this document. */
   | { readonly kind: 'refused'; readonly error: Error }

@@ -9,7 +9,10 @@ export class InvalidRecordError extends Error {
   override readonly name = 'InvalidRecordError'
 }
 
-/** JavaScript functions that TypeScript does not declare yet. `JSON.stringify` writes a raw number with exactly its digits. */
+/**
+ * JavaScript functions that TypeScript does not declare yet. `JSON.stringify` writes a raw number with exactly its
+ * digits.
+ */
 export const { rawJSON: rawNumber, isRawJSON: isRawNumber } = JSON as unknown as {
   rawJSON(text: string): object
   isRawJSON(value: unknown): boolean

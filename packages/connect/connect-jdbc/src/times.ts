@@ -119,7 +119,10 @@ function resolveOffset(offset: string | undefined, localMs: number, zone: string
   return offset.startsWith('-') ? -ms : ms
 }
 
-/** The offset that applies at this local time. An ambiguous time at the end of daylight saving time resolves to the earlier one. */
+/**
+ * The offset that applies at this local time. An ambiguous time at the end of daylight saving time resolves to the
+ * earlier one.
+ */
 function localOffsetMs(zone: string, localMs: number): number {
   if (zone === 'UTC') return 0
   const before = offsetMs(zone, localMs - DAY_MS)

@@ -9,7 +9,10 @@ import { serverProblems } from './server/server-state.ts'
 import { MySqlTask } from './task.ts'
 import { MySqlVerifier } from './verify/verifier.ts'
 
-/** Captures changes from MySQL tables into topics. It accepts the class name, settings and offsets of Debezium's connector. */
+/**
+ * Captures changes from MySQL tables into topics. It accepts the class name, settings and offsets of Debezium's
+ * connector.
+ */
 export const mysql = connector('mysql', ['MySqlConnector', 'io.debezium.connector.mysql.MySqlConnector'])
 
 /** Captures changes from MariaDB tables into topics, in Debezium's format. */

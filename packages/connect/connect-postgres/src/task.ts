@@ -35,7 +35,10 @@ const MAX_MISSED_REPLIES = 6
 const OBJECT_IN_USE = '55006'
 const UNDEFINED_OBJECT = '42704'
 
-/** Captures one database: a snapshot if needed, then the WAL stream. After a lost connection it reconnects and resumes where it was. */
+/**
+ * Captures one database: a snapshot if needed, then the WAL stream. After a lost connection it reconnects and resumes
+ * where it was.
+ */
 export class PostgresTask implements SourceTask<PostgresConfig> {
   private context!: SourceContext<PostgresConfig>
   private events!: ChangeEvents

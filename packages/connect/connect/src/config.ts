@@ -27,7 +27,10 @@ export interface ConfigKey {
   readonly ignored?: boolean
 }
 
-/** The configuration keys of a connector. Write them as `{ … } as const satisfies ConfigKeys`, so that {@link ConfigOf} knows the types of the values. */
+/**
+ * The configuration keys of a connector. Write them as `{ … } as const satisfies ConfigKeys`, so that {@link ConfigOf}
+ * knows the types of the values.
+ */
 export type ConfigKeys = Readonly<Record<string, ConfigKey>>
 
 interface ValueTypes {

@@ -30,8 +30,9 @@ type Logins = Readonly<Record<ClientRole, Login>>
 const PRINCIPAL_KEY = /^\w+\.override\.(security\.protocol|sasl\.jaas\.config|sasl\.mechanism)$/
 
 /**
- * The clients of a worker and of its connectors. The security settings of a connector's client are the worker's, overridden by `producer.…` of the worker,
- * and then by `producer.override.…` of the connector; likewise for `consumer` and `admin`.
+ * The clients of a worker and of its connectors. The security settings of a connector's client are the worker's,
+ * overridden by `producer.…` of the worker, and then by `producer.override.…` of the connector; likewise for `consumer`
+ * and `admin`.
  */
 export class Connections {
   /** The worker's own client, for its group and the internal topics. */

@@ -40,7 +40,10 @@ interface ConnectorClass<Keys extends ConfigKeys> {
    * about any other key that is not in `config`.
    */
   hasKey?(key: string): boolean
-  /** Checks what cannot be validated key by key, for example that the database responds. Called by the REST API's validation, and by the worker before the start. */
+  /**
+   * Checks what cannot be validated key by key, for example that the database responds. Called by the REST API's
+   * validation, and by the worker before the start.
+   */
   validate?(
     config: ConfigOf<Keys>,
     context: ConfigContext,
@@ -58,7 +61,10 @@ interface ConnectorClass<Keys extends ConfigKeys> {
 /** Reads from a system and writes to topics. */
 export interface SourceConnector<Keys extends ConfigKeys = ConfigKeys> extends ConnectorClass<Keys> {
   readonly kind: 'source'
-  /** Whether a restart from the last offset neither duplicates nor skips records, so that the worker can write exactly once. Default: false. */
+  /**
+   * Whether a restart from the last offset neither duplicates nor skips records, so that the worker can write exactly
+   * once. Default: false.
+   */
   exactlyOnce?(config: ConfigOf<Keys>): boolean
   /**
    * Whether the connector marks the source's transaction boundaries with `endsTransaction` on its records. Default:
@@ -95,19 +101,34 @@ export interface TaskContext<Config> {
   readonly connector: string
   readonly task: number
   readonly log: Logger
-  /** Aborted when the task must stop. `poll` and `put` should then stop waiting; errors that they throw afterwards are ignored. */
+  /**
+   * Aborted when the task must stop. `poll` and `put` should then stop waiting; errors that they throw afterwards are
+   * ignored.
+   */
   readonly signal: AbortSignal
-  /** The maximum number of bytes that this task should buffer: its share of the worker's memory. It changes when tasks start and stop. */
+  /**
+   * The maximum number of bytes that this task should buffer: its share of the worker's memory. It changes when tasks
+   * start and stop.
+   */
   readonly bufferBytes: number
-  /** Reports what the task is doing or waiting for, such as `waiting for the transaction of pid 4711 since 12:04`. It is part of the task's status. */
+  /**
+   * Reports what the task is doing or waiting for, such as `waiting for the transaction of pid 4711 since 12:04`. It is
+   * part of the task's status.
+   */
   status(text: string): void
   /** Sets a metric of the task. */
   gauge(name: string, value: number): void
-  /** Asks the worker to call `taskConfigs` again, for example because there is a new table. The tasks restart if the result differs. */
+  /**
+   * Asks the worker to call `taskConfigs` again, for example because there is a new table. The tasks restart if the
+   * result differs.
+   */
   requestTaskConfigs(): void
 }
 
-/** A connector's own setting for bad records, which overrides `errors.tolerance`: fail the task, or skip the record with or without a warning. */
+/**
+ * A connector's own setting for bad records, which overrides `errors.tolerance`: fail the task, or skip the record with
+ * or without a warning.
+ */
 export type FailureMode = 'fail' | 'warn' | 'ignore'
 
 export interface SourceContext<Config> extends TaskContext<Config> {
@@ -116,24 +137,29 @@ export interface SourceContext<Config> extends TaskContext<Config> {
    * task continues. Otherwise this throws, and `poll` must let the error propagate.
    */
   reject(position: SourcePosition, error: unknown, mode?: FailureMode | null): void
-  /** The last committed offset of a source partition; null if there is none. It is never older than what `committed` has reported to the task. */
+  /**
+   * The last committed offset of a source partition; null if there is none. It is never older than what `committed` has
+   * reported to the task.
+   */
   offset(partition: SourceMap): Promise<SourceMap | null>
   /** Returns all committed offsets of the connector. Recent commits from other workers may not be visible yet. */
   offsets(): Promise<readonly SourcePosition[]>
 }
 
 /**
- * Reads from a system. Its methods are never called concurrently, except `committed`, which may be called while `poll` waits.
+ * Reads from a system. Its methods are never called concurrently, except `committed`, which may be called while `poll`
+ * waits.
  *
- * When a method throws an error whose `retriable` is true, it is retried with backoff. Any other error fails the task: the worker stops it and
- * starts a new one after a backoff, from the last committed offsets.
+ * When a method throws an error whose `retriable` is true, it is retried with backoff. Any other error fails the task:
+ * the worker stops it and starts a new one after a backoff, from the last committed offsets.
  */
 export interface SourceTask<Config> {
   /** Called once before the first `poll`. Connect to the source here, and ask `context.offset` where to resume. */
   start?(context: SourceContext<Config>): Promise<void> | void
   /**
-   * Returns the next records in order, and waits while there are none. A {@link SourcePosition} among them moves the offset without a record, and a
-   * {@link SourceRemoval} deletes it. After an empty array the worker polls again. It does not poll while too much is in flight.
+   * Returns the next records in order, and waits while there are none. A {@link SourcePosition} among them moves the
+   * offset without a record, and a {@link SourceRemoval} deletes it. After an empty array the worker polls again. It
+   * does not poll while too much is in flight.
    */
   poll(): Promise<readonly (SourceRecord | SourcePosition | SourceRemoval)[]>
   /**
@@ -145,7 +171,9 @@ export interface SourceTask<Config> {
   stop?(): Promise<void> | void
 }
 
-/** The current state of a topic. The ID changes when a topic is deleted and recreated, which also resets its offsets. */
+/**
+ * The current state of a topic. The ID changes when a topic is deleted and recreated, which also resets its offsets.
+ */
 export interface TopicDescription {
   readonly id: string
   readonly partitions: number
@@ -210,7 +238,10 @@ export interface SinkContext<Config> extends TaskContext<Config> {
 }
 
 export interface SinkClosing {
-  /** The task was removed from the group, for example after a process pause. Another task may own its partitions, and the returned offsets are not committed. */
+  /**
+   * The task was removed from the group, for example after a process pause. Another task may own its partitions, and
+   * the returned offsets are not committed.
+   */
   readonly isLate: boolean
   /**
    * Whether the topic was deleted and recreated. Its records are not redelivered, so anything not stored now is lost.
@@ -223,8 +254,9 @@ export interface SinkClosing {
 /**
  * Writes to a system. Its methods are never called concurrently.
  *
- * When `put` throws an error whose `retriable` is true, it is retried with the same records after a backoff, or as soon as offsets are committed. Any other
- * error fails the task: the worker stops it and starts a new one after a backoff, from the last committed offsets.
+ * When `put` throws an error whose `retriable` is true, it is retried with the same records after a backoff, or as soon
+ * as offsets are committed. Any other error fails the task: the worker stops it and starts a new one after a backoff,
+ * from the last committed offsets.
  */
 export interface SinkTask<Config> {
   /** Called once before the other methods, with the task's settings. Connect to the target system here. */

@@ -52,7 +52,10 @@ export class WorkerDenials {
     this.log.error({ error }, 'worker is not authorized, retrying')
   }
 
-  /** Runs a write. If it is denied, it is retried in the background until a newer write of the same key replaces it. Rejects with any other error. */
+  /**
+   * Runs a write. If it is denied, it is retried in the background until a newer write of the same key replaces it.
+   * Rejects with any other error.
+   */
   async write(key: string, write: () => Promise<void>): Promise<void> {
     this.writes.set(key, write)
     try {

@@ -9,7 +9,10 @@ import { fileSource } from './file/file-source.ts'
 /** Matches the names of connector packages. */
 const PACKAGE = /^(?:@[^/]+\/connect-.+|millrace-connect-.+)$/
 
-/** Finds connectors by the name in `connector.class`: the built-in ones, those of the application, and those of packages. */
+/**
+ * Finds connectors by the name in `connector.class`: the built-in ones, those of the application, and those of
+ * packages.
+ */
 export class Plugins {
   private readonly log: Logger
   private readonly paths: readonly string[]

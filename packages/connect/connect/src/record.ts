@@ -17,7 +17,10 @@ export function isNull({ value }: Data): boolean {
   return value === null || value === undefined
 }
 
-/** Whether a record deletes its key: its value is null, with or without a schema. Every converter writes it as a null value. */
+/**
+ * Whether a record deletes its key: its value is null, with or without a schema. Every converter writes it as a null
+ * value.
+ */
 export function isTombstone(record: { readonly value: Data }): boolean {
   return isNull(record.value)
 }
@@ -32,7 +35,10 @@ export interface Header extends Data {
   readonly raw?: Uint8Array
 }
 
-/** A JSON object that identifies a source partition, such as a table, or an offset in it. The order of its fields makes no difference. */
+/**
+ * A JSON object that identifies a source partition, such as a table, or an offset in it. The order of its fields makes
+ * no difference.
+ */
 export type SourceMap = Readonly<Record<string, string | number | bigint | boolean | null>>
 
 /** How far a source partition was read. */
@@ -95,7 +101,10 @@ export interface SinkRecord {
   readonly key: Data
   readonly value: Data
   readonly headers: readonly Header[]
-  /** Where the record was read. Use it for offsets, because transformations do not change it. Records of one partition share the object, so that it can be the key of a `Map`. */
+  /**
+   * Where the record was read. Use it for offsets, because transformations do not change it. Records of one partition
+   * share the object, so that it can be the key of a `Map`.
+   */
   readonly source: TopicPartition
 }
 

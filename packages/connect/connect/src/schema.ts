@@ -14,8 +14,8 @@ export type SchemaType =
   | 'struct'
 
 /**
- * The schema of a key, a value, a header or a field, as in Kafka Connect. Schemas are frozen and shared: a connector creates one for each version of a table,
- * not for each record, and converters cache what they derive from it.
+ * The schema of a key, a value, a header or a field, as in Kafka Connect. Schemas are frozen and shared: a connector
+ * creates one for each version of a table, not for each record, and converters cache what they derive from it.
  *
  * | type | JavaScript value |
  * |---|---|

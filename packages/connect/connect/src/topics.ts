@@ -33,7 +33,10 @@ export async function denialFor(admin: Admin, topic: string, signal?: AbortSigna
   return null
 }
 
-/** Whether the brokers report that the user may not write to a topic. False if that is unknown, as for a topic that does not exist. */
+/**
+ * Whether the brokers report that the user may not write to a topic. False if that is unknown, as for a topic that does
+ * not exist.
+ */
 export async function isWriteDenied(admin: Admin, topic: string, signal: AbortSignal): Promise<boolean> {
   try {
     const operations = await admin.authorizedTopicOperations(topic, { signal })

@@ -6,7 +6,10 @@ import type { Data, SinkRecord, SourceRecord } from './record.ts'
  */
 export type Wait = () => Promise<string | null>
 
-/** What a source provides for `millrace connector verify`. It has its own connection, and may run in another worker than the task. */
+/**
+ * What a source provides for `millrace connector verify`. It has its own connection, and may run in another worker than
+ * the task.
+ */
 export interface SourceVerifier {
   /** The tables that the connector captures. */
   tables(): Promise<readonly SourceTable[]>

@@ -32,7 +32,9 @@ export const CHANGES_TOPIC = '__changes'
 /** The topic of the nodes' schema registry. */
 export const SCHEMAS_TOPIC = '_schemas'
 
-/** The feature that shows clients the metadata level. Kafka's tools would read `metadata.version` as a Kafka release. */
+/**
+ * The feature that shows clients the metadata level. Kafka's tools would read `metadata.version` as a Kafka release.
+ */
 export const METADATA_LEVEL_FEATURE = 'millrace.version'
 
 /** Whether only nodes write to the topic. Clients see it as internal. */

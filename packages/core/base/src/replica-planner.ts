@@ -48,7 +48,10 @@ export class ReplicaPlanner<B extends RackedBroker = RackedBroker> {
     return this.rackPeers(replicas, to, from) <= this.rackPeers(replicas, from)
   }
 
-  /** The best broker for the replica that leaves `from`, or for an additional one. Null if every open broker has a replica. */
+  /**
+   * The best broker for the replica that leaves `from`, or for an additional one. Null if every open broker has a
+   * replica.
+   */
   target(replicas: Replicas, order: BrokerOrder<B>, from = -1): B | null {
     let best: B | null = null
     let fewestPeers = Number.POSITIVE_INFINITY
@@ -111,7 +114,8 @@ export class ReplicaPlanner<B extends RackedBroker = RackedBroker> {
   distribute(partitions: readonly { readonly partition: number; readonly factor: number }[]): (Replicas | null)[] {
     const ring = this.alternatingRacks()
     const positions = new Map(ring.map((broker, at) => [broker, at]))
-    // How often each broker is the second replica, the third, and so on. Racks of unequal size would skew a plain rotation.
+    // How often each broker is the second replica, the third, and so on. Racks of unequal size would skew a plain
+    // rotation.
     const uses: Map<B, number>[] = []
     return partitions.map(({ partition, factor }) => {
       if (factor > ring.length) return null

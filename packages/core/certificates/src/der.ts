@@ -27,7 +27,10 @@ const CONSTRUCTED = 0x20
 /** The nesting limit. Real certificates and keystores stay below it. */
 const MAX_LEVELS = 50
 
-/** Reads the value at the start. Accepts the indefinite-length form that older tools write. Throws `RangeError` for other bytes. */
+/**
+ * Reads the value at the start. Accepts the indefinite-length form that older tools write. Throws `RangeError` for
+ * other bytes.
+ */
 export function readDer(bytes: Uint8Array, level = 0): DerValue {
   const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   const [tag, first] = buffer

@@ -14,7 +14,10 @@ export interface KeyPair {
 
 /** The subject and validity period of a certificate. */
 export interface Subject {
-  /** The common name. Only letters, digits, spaces, dots, hyphens and underscores, so that ACLs and mapping rules for it stay simple. */
+  /**
+   * The common name. Only letters, digits, spaces, dots, hyphens and underscores, so that ACLs and mapping rules for it
+   * stay simple.
+   */
   readonly name: string
   /** Host names and IP addresses of a server. */
   readonly hosts?: readonly string[]

@@ -10,7 +10,10 @@ export interface Algorithm {
 
 const PBES2 = '1.2.840.113549.1.5.13'
 
-/** The encryption schemes of PKCS12 itself (RFC 7292, appendix C), which Java before version 17 and OpenSSL before version 3 use. */
+/**
+ * The encryption schemes of PKCS12 itself (RFC 7292, appendix C), which Java before version 17 and OpenSSL before
+ * version 3 use.
+ */
 const OLD: Readonly<Record<string, readonly [cipher: '3des' | 'rc2', keyBytes: number]>> = {
   '1.2.840.113549.1.12.1.3': ['3des', 24],
   '1.2.840.113549.1.12.1.4': ['3des', 16],

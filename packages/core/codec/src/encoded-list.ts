@@ -1,7 +1,10 @@
 import type { Codec } from './type.ts'
 import { Writer } from './writer.ts'
 
-/** The elements of an array field, encoded as they are added, so that a long message can be built over many turns of the event loop. */
+/**
+ * The elements of an array field, encoded as they are added, so that a long message can be built over many turns of the
+ * event loop.
+ */
 export class EncodedList<T> {
   count = 0
   private readonly codec: Codec<T>

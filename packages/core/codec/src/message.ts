@@ -61,7 +61,8 @@ export function schema<F extends FieldMap>(declaration: Omit<MessageDeclaration<
 }
 
 /**
- * Decodes a value. Throws {@link DecodeError} if the bytes are invalid or if some are left over. Byte fields are views of `bytes`.
+ * Decodes a value. Throws {@link DecodeError} if the bytes are invalid or if some are left over. Byte fields are views
+ * of `bytes`.
  */
 export function decode<T>(
   schema: Schema<T>,
@@ -83,8 +84,8 @@ export function decodeFrom<T>(schema: Schema<T>, version: number, reader: Reader
 }
 
 /**
- * Encodes a value as parts for one vectored write. Byte fields of 1 KiB or more are not copied, so they must not change until they are sent.
- * Throws {@link EncodeError} if the version cannot represent the value.
+ * Encodes a value as parts for one vectored write. Byte fields of 1 KiB or more are not copied, so they must not change
+ * until they are sent. Throws {@link EncodeError} if the version cannot represent the value.
  */
 export function encode<T>(schema: Schema<T>, version: number, value: T): Uint8Array[] {
   const writer = new Writer()

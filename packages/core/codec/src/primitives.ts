@@ -55,7 +55,8 @@ export const uint32: Type<number> = fixed('uint32', {
 })
 
 /**
- * A safe integer, or base's LONG_MIN or LONG_MAX. Reading any other int64 is a DecodeError, writing any other number an EncodeError.
+ * A safe integer, or base's LONG_MIN or LONG_MAX. Reading any other int64 is a DecodeError, writing any other number an
+ * EncodeError.
  */
 export const int64: Type<number> = fixed('int64', {
   minBytes: 8,

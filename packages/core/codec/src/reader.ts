@@ -15,8 +15,9 @@ export interface DecodeLimits {
 export const DEFAULT_LIMITS: DecodeLimits = { maxElements: 1_000_000 }
 
 /**
- * Reads bytes in Kafka's encoding, big endian. Every read checks the remaining length and throws {@link DecodeError} before it allocates memory.
- * Byte fields are views of the given bytes. Copy them if they are kept longer than the frame.
+ * Reads bytes in Kafka's encoding, big endian. Every read checks the remaining length and throws {@link DecodeError}
+ * before it allocates memory. Byte fields are views of the given bytes. Copy them if they are kept longer than the
+ * frame.
  */
 export class Reader {
   readonly bytes: Uint8Array
@@ -108,7 +109,10 @@ export class Reader {
     this.advance(length)
   }
 
-  /** Checks an array length before memory is allocated: `count` elements of at least `minBytes` must fit into the remaining bytes. */
+  /**
+   * Checks an array length before memory is allocated: `count` elements of at least `minBytes` must fit into the
+   * remaining bytes.
+   */
   expectElements(count: number, minBytes: number): void {
     if (count > this.remaining / minBytes)
       throw new DecodeError(`an array of ${count} elements does not fit into the remaining ${this.remaining} bytes`)
@@ -119,7 +123,9 @@ export class Reader {
       )
   }
 
-  /** Limits the reader to the next `length` bytes. Returns the previous end, which must be passed to {@link popLimit}. */
+  /**
+   * Limits the reader to the next `length` bytes. Returns the previous end, which must be passed to {@link popLimit}.
+   */
   pushLimit(length: number): number {
     if (length > this.remaining) throw this.pastEnd(length)
     const outer = this.end

@@ -72,7 +72,10 @@ export function decodeRecord<const S extends RecordSchema<unknown>>(
   return { name: found.name, type, version, value } as unknown as DecodedRecord<S>
 }
 
-/** Encodes the version as an int16, then the value, as in Kafka's logs of groups and transactions and in consumer subscriptions. */
+/**
+ * Encodes the version as an int16, then the value, as in Kafka's logs of groups and transactions and in consumer
+ * subscriptions.
+ */
 export function encodeVersioned<T>(schema: Schema<T>, version: number, value: T): Uint8Array {
   const writer = new Writer()
   writer.int16(version)
@@ -103,7 +106,9 @@ export function encodeKey<T>(schema: RecordSchema<T>, value: T): Uint8Array {
   return writer.bytes()
 }
 
-/** Decodes the result of {@link encodeKey}; null if the type is unknown, because a newer version may have written it. */
+/**
+ * Decodes the result of {@link encodeKey}; null if the type is unknown, because a newer version may have written it.
+ */
 export function decodeKey<const S extends RecordSchema<unknown>>(
   registry: RecordRegistry<S>,
   bytes: Uint8Array,

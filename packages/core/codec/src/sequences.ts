@@ -18,7 +18,10 @@ export const string: Type<string> = sequence<string>({ kind: 'string' }, () => (
 /** Bytes. Decoding returns a view of the frame: copy it if it is kept longer. */
 export const bytes: Type<Uint8Array> = byteSequence('bytes')
 
-/** Record batches as bytes. They are not copied: decoding returns a view of the frame, and encoding uses the given bytes. */
+/**
+ * Record batches as bytes. They are not copied: decoding returns a view of the frame, and encoding uses the given
+ * bytes.
+ */
 export const records: Type<Uint8Array> = byteSequence('records')
 
 /** Any number of elements, in order. */
@@ -41,7 +44,9 @@ export function nullable<T>(type: Type<T>): Type<T | null> {
   return nullableSince(0, type)
 }
 
-/** Allows null from `version` on; in earlier versions it is an error. For strings, bytes, records, arrays and structs. */
+/**
+ * Allows null from `version` on; in earlier versions it is an error. For strings, bytes, records, arrays and structs.
+ */
 export function nullableSince<T>(version: number, type: Type<T>): Type<T | null> {
   const nullableType = type as Type<T> & { withNull?: (since: number) => Type<T | null> }
   if (nullableType.withNull === undefined) throw new EncodeError(`a value of type ${type.kind} cannot be null`)

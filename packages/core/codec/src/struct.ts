@@ -6,7 +6,10 @@ import { tagSection } from './tags.ts'
 import type { TaggedField } from './tags.ts'
 import type { Binding, Codec, Field, FieldMap, StructOf, Type } from './type.ts'
 
-/** Named fields in the order of the protocol. Tagged fields are written at the end of flexible versions, in the order of their tags. */
+/**
+ * Named fields in the order of the protocol. Tagged fields are written at the end of flexible versions, in the order of
+ * their tags.
+ */
 export function struct<const F extends FieldMap>(fields: F): Type<StructOf<F>> {
   checkFields(fields)
   const plain = {

@@ -4,7 +4,10 @@ import { encodeUtf8, isAsciiText } from './utf8.ts'
 
 /** Byte fields of at least this length become separate parts without a copy. Copying shorter ones is faster. */
 const REFERENCE_FROM = 1024
-/** The first buffer of a writer is taken from a shared pool, because an allocation costs more than encoding most messages. */
+/**
+ * The first buffer of a writer is taken from a shared pool, because an allocation costs more than encoding most
+ * messages.
+ */
 const FIRST_BYTES = 256
 const SLAB_BYTES = 8 * 1024
 
@@ -22,8 +25,9 @@ function allocate(size: number): Memory {
 }
 
 /**
- * Encodes values as parts for one vectored write. Small values are written into buffers, and large byte fields are inserted between them
- * without a copy, so they must not change until the parts are sent. Call {@link Writer.parts} once, at the end.
+ * Encodes values as parts for one vectored write. Small values are written into buffers, and large byte fields are
+ * inserted between them without a copy, so they must not change until the parts are sent. Call {@link Writer.parts}
+ * once, at the end.
  */
 export class Writer {
   private readonly done: Uint8Array[] = []
@@ -125,7 +129,10 @@ export class Writer {
     this.at = at + putUvarint(this.buffer, at, value)
   }
 
-  /** Writes text as UTF-8 with its length before it: an int16, or length + 1 as a varint if `compact`. The maximum is 32,767 bytes, as in Kafka. */
+  /**
+   * Writes text as UTF-8 with its length before it: an int16, or length + 1 as a varint if `compact`. The maximum is
+   * 32,767 bytes, as in Kafka.
+   */
   text(text: string, compact: boolean): void {
     if (typeof text !== 'string') throw new EncodeError(`${describe(text)} is not a string`)
     if (!isAsciiText(text)) {
@@ -209,7 +216,10 @@ export class Writer {
     this.from = this.at
   }
 
-  /** Reserves `length` bytes and returns their position. May replace `buffer` and `view`, so these must be read afterwards. */
+  /**
+   * Reserves `length` bytes and returns their position. May replace `buffer` and `view`, so these must be read
+   * afterwards.
+   */
   private reserve(length: number): number {
     const at = this.at
     if (at + length <= this.end) {

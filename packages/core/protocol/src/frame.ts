@@ -32,9 +32,10 @@ export interface DecodedRequest {
 }
 
 /**
- * Decodes a whole request frame, without the four bytes of its length. Byte fields are views of the frame. Throws `DecodeError` if it does
- * not begin with a request of a supported version: the connection is then closed without a response. Bytes after the request are ignored,
- * as in Kafka, because librdkafka 2.16 sends three of them after a Metadata request for all topics.
+ * Decodes a whole request frame, without the four bytes of its length. Byte fields are views of the frame. Throws
+ * `DecodeError` if it does not begin with a request of a supported version: the connection is then closed without a
+ * response. Bytes after the request are ignored, as in Kafka, because librdkafka 2.16 sends three of them after a
+ * Metadata request for all topics.
  */
 export function decodeRequest(frame: Uint8Array): DecodedRequest {
   const reader = new Reader(frame, REQUEST_LIMITS)
@@ -50,8 +51,9 @@ export function decodeRequest(frame: Uint8Array): DecodedRequest {
 }
 
 /**
- * Encodes a response as the parts of one vectored write, which begin with the four bytes of its length. Long record and byte fields are not
- * copied and must not change until they are sent. Throws `EncodeError` if the version cannot represent the value.
+ * Encodes a response as the parts of one vectored write, which begin with the four bytes of its length. Long record and
+ * byte fields are not copied and must not change until they are sent. Throws `EncodeError` if the version cannot
+ * represent the value.
  */
 export function encodeResponse<R>(
   api: Api<unknown, R>,
@@ -81,14 +83,18 @@ export function encodeRequest<Q>(
   return finishFrame(writer)
 }
 
-/** The correlation id at the start of a response frame, which identifies the request. Throws `DecodeError` if the frame is too short. */
+/**
+ * The correlation id at the start of a response frame, which identifies the request. Throws `DecodeError` if the frame
+ * is too short.
+ */
 export function responseCorrelationId(frame: Uint8Array): number {
   return new Reader(frame).int32()
 }
 
 /**
- * Decodes a whole response frame, without the four bytes of its length, to a request sent in `version`. A broker that knows ApiVersions
- * only in older versions responds in version 0 with UNSUPPORTED_VERSION (KIP-511), which is decoded too. Throws `DecodeError`.
+ * Decodes a whole response frame, without the four bytes of its length, to a request sent in `version`. A broker that
+ * knows ApiVersions only in older versions responds in version 0 with UNSUPPORTED_VERSION (KIP-511), which is decoded
+ * too. Throws `DecodeError`.
  */
 export function decodeResponse<R>(
   api: Api<unknown, R>,
@@ -116,7 +122,10 @@ export function* decodeResponseInSteps<R>(
   return value
 }
 
-/** Encodes the response to ApiVersions in an unsupported version: it has version 0 and lists only the versions of ApiVersions (KIP-511). */
+/**
+ * Encodes the response to ApiVersions in an unsupported version: it has version 0 and lists only the versions of
+ * ApiVersions (KIP-511).
+ */
 export function encodeUnsupportedApiVersions(correlationId: number): Uint8Array[] {
   const [minVersion, maxVersion] = ApiVersionsApi.advertised
   const value: ApiVersionsResponse = {

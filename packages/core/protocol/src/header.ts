@@ -38,8 +38,8 @@ export function responseHeaderVersion(api: Api, version: number): 0 | 1 {
 }
 
 /**
- * Decodes the header of a request frame, without the four bytes of its length. Throws `DecodeError` if it is invalid or if the API or the
- * version is not supported: in all these cases the connection is closed without a response.
+ * Decodes the header of a request frame, without the four bytes of its length. Throws `DecodeError` if it is invalid or
+ * if the API or the version is not supported: in all these cases the connection is closed without a response.
  */
 export function decodeRequestHeader(frame: Uint8Array): RequestHeader {
   return readRequestHeader(new Reader(frame))

@@ -1,5 +1,5 @@
-// Compares every declaration with Kafka's own schemas, field by field, in the declared versions. The schemas are not in the
-// repository: `npm run setup -- kafka` unpacks them from the jar of Kafka's clients.
+// Compares every declaration with Kafka's own schemas, field by field, in the declared versions. The schemas are not in
+// the repository: `npm run setup -- kafka` unpacks them from the jar of Kafka's clients.
 import { existsSync, readFileSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { join } from 'node:path'

@@ -42,9 +42,10 @@ const MAX_RECORD_ERRORS = 100
 const NO_TIMESTAMP = -1
 
 /**
- * Checks a batch without reading its records: there must be exactly one complete batch of format 2, and its size, CRC, counts, attributes,
- * producer fields and timestamp type must be valid. `records` are the bytes of one partition in a produce request. If the result is NONE,
- * the batch is `records.subarray(0, batchBytes(records, 0))`, and the caller must drop the bytes after it. Never throws.
+ * Checks a batch without reading its records: there must be exactly one complete batch of format 2, and its size, CRC,
+ * counts, attributes, producer fields and timestamp type must be valid. `records` are the bytes of one partition in a
+ * produce request. If the result is NONE, the batch is `records.subarray(0, batchBytes(records, 0))`, and the caller
+ * must drop the bytes after it. Never throws.
  */
 export function checkProducedBatch(records: Uint8Array | null, limits: ProduceLimits): BatchVerdict {
   return (
@@ -137,8 +138,8 @@ function timestampProblem(timestamp: number, limits: ProduceLimits, nowMs: numbe
 }
 
 /**
- * Checks the records of a batch that `checkProducedBatch` accepted: their count, sizes, offset deltas and timestamps, and their keys if the topic
- * is compacted. `section` is the decompressed records section. Never throws.
+ * Checks the records of a batch that `checkProducedBatch` accepted: their count, sizes, offset deltas and timestamps,
+ * and their keys if the topic is compacted. `section` is the decompressed records section. Never throws.
  */
 export function checkProducedRecords(
   batch: Uint8Array,

@@ -1,5 +1,5 @@
-// Reads and changes the header of a batch (magic 2), the 61 bytes before its records, in place. Every function takes the bytes and the
-// position of the batch in them. None checks that the batch is complete; use `wholeBatchBytes` first.
+// Reads and changes the header of a batch (magic 2), the 61 bytes before its records, in place. Every function takes
+// the bytes and the position of the batch in them. None checks that the batch is complete; use `wholeBatchBytes` first.
 import type { Codec } from '@millrace/base'
 import { crc32c } from './crc.ts'
 import { readInt16, readInt32, readInt64, readUint32, writeInt16, writeInt32, writeInt64 } from './integers.ts'
@@ -60,7 +60,9 @@ export function isLogAppendTime(bytes: Uint8Array, at: number): boolean {
 export function isTransactional(bytes: Uint8Array, at: number): boolean {
   return ((bytes[at + 22] as number) & TRANSACTIONAL_BIT) !== 0
 }
-/** Whether the batch is a control batch, such as a transaction marker. It has an offset, but applications never get it. */
+/**
+ * Whether the batch is a control batch, such as a transaction marker. It has an offset, but applications never get it.
+ */
 export function isControl(bytes: Uint8Array, at: number): boolean {
   return ((bytes[at + 22] as number) & CONTROL_BIT) !== 0
 }
@@ -136,7 +138,10 @@ export function setLogAppendTime(bytes: Uint8Array, at: number, nowMs: number): 
 export function clearLogAppendTime(bytes: Uint8Array, at: number): void {
   clearBit(bytes, at, LOG_APPEND_BIT)
 }
-/** Clears the delete horizon that a client set, because tombstones could be removed too early otherwise. Updates the CRC. */
+/**
+ * Clears the delete horizon that a client set, because tombstones could be removed too early otherwise. Updates the
+ * CRC.
+ */
 export function clearDeleteHorizon(bytes: Uint8Array, at: number): void {
   clearBit(bytes, at, DELETE_HORIZON_BIT)
 }

@@ -21,7 +21,10 @@ export function readUint32(bytes: Uint8Array, at: number): number {
   return readInt32(bytes, at) >>> 0
 }
 
-/** A signed 64-bit integer at `at`, as the nearest double. It is exact within ±2^53; the caller must check that if it matters. */
+/**
+ * A signed 64-bit integer at `at`, as the nearest double. It is exact within ±2^53; the caller must check that if it
+ * matters.
+ */
 export function readInt64(bytes: Uint8Array, at: number): number {
   return readInt32(bytes, at) * TWO_32 + (readInt32(bytes, at + 4) >>> 0)
 }

@@ -18,8 +18,9 @@ import { RecordReader } from './record-reader.ts'
 import { varlongBytes, VarintReader, varintBytes, writeVarint, writeVarlong } from './varint.ts'
 
 /**
- * Removes records from a batch. Read all records with `reader`, call `keep` for each one that stays, then call `encode`. The records are
- * copied as bytes, because their deltas stay correct while the base offset and the base timestamp are the same.
+ * Removes records from a batch. Read all records with `reader`, call `keep` for each one that stays, then call
+ * `encode`. The records are copied as bytes, because their deltas stay correct while the base offset and the base
+ * timestamp are the same.
  */
 export class RecordFilter {
   readonly reader: RecordReader

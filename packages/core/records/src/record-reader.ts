@@ -51,8 +51,9 @@ export interface BatchRecord {
 }
 
 /**
- * Reads the records of one batch without allocating memory for each. `next` moves to the next record, and the getters return views of its
- * bytes. Throws {@link InvalidBatch} if the bytes are invalid: a wrong length, a wrong number of records, or bytes after the last one.
+ * Reads the records of one batch without allocating memory for each. `next` moves to the next record, and the getters
+ * return views of its bytes. Throws {@link InvalidBatch} if the bytes are invalid: a wrong length, a wrong number of
+ * records, or bytes after the last one.
  */
 export class RecordReader {
   /** Offset of the current record minus the batch's base offset. */
@@ -79,8 +80,8 @@ export class RecordReader {
   private recordEnd = 0
 
   /**
-   * `section` is the decompressed records section. It is required if the batch at `at` is compressed. With `roundsTimes` a timestamp beyond 2^53 is rounded;
-   * otherwise it is an error.
+   * `section` is the decompressed records section. It is required if the batch at `at` is compressed. With
+   * `roundsTimes` a timestamp beyond 2^53 is rounded; otherwise it is an error.
    */
   constructor(bytes: Uint8Array, at: number, section?: Uint8Array, { roundsTimes = false } = {}) {
     assert(
@@ -199,8 +200,8 @@ export class RecordReader {
 }
 
 /**
- * All records of the batch at `at`, with keys and values as views. `section` is the decompressed records section, for a compressed batch.
- * Throws {@link InvalidBatch}.
+ * All records of the batch at `at`, with keys and values as views. `section` is the decompressed records section, for a
+ * compressed batch. Throws {@link InvalidBatch}.
  */
 export function readRecords(bytes: Uint8Array, at: number, section?: Uint8Array): BatchRecord[] {
   const reader = new RecordReader(bytes, at, section)

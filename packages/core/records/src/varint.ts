@@ -4,7 +4,10 @@ import { InvalidBatch } from './errors.ts'
 /** The place value of a varlong's tenth byte, relative to bit 28. */
 const TENTH_BYTE = 2 ** 35
 
-/** Reads zig-zag varints from a buffer, one after another. Throws {@link InvalidBatch} at `end`, or if a number is too long. */
+/**
+ * Reads zig-zag varints from a buffer, one after another. Throws {@link InvalidBatch} at `end`, or if a number is too
+ * long.
+ */
 export class VarintReader {
   readonly bytes: Uint8Array
   readonly end: number
@@ -36,8 +39,8 @@ export class VarintReader {
   }
 
   /**
-   * A 64-bit zig-zag varint of at most ten bytes. Throws if a double cannot represent it exactly. Only the lowest bit of the tenth byte
-   * is used, as in Kafka's clients.
+   * A 64-bit zig-zag varint of at most ten bytes. Throws if a double cannot represent it exactly. Only the lowest bit
+   * of the tenth byte is used, as in Kafka's clients.
    */
   varlong(): number {
     const value = this.roundedVarlong()

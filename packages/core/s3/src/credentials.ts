@@ -53,7 +53,9 @@ function asContainerFailure(error: Error): Error {
   return new Error(message, { cause: error })
 }
 
-/** AWS's default credential chain. It caches credentials, files and pending calls, so it is replaced after any failure. */
+/**
+ * AWS's default credential chain. It caches credentials, files and pending calls, so it is replaced after any failure.
+ */
 export class DefaultChain {
   /** `memoized` keeps the SDK from adding a cache that cannot be reset. */
   readonly provider: Provider = Object.assign(

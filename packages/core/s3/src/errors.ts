@@ -40,7 +40,9 @@ export function describeError(error: unknown): string {
     .join(' ')
 }
 
-/** Whether S3 says that the object does not exist. A status of 404 alone can also come from a missing bucket or a proxy. */
+/**
+ * Whether S3 says that the object does not exist. A status of 404 alone can also come from a missing bucket or a proxy.
+ */
 export function isMissing(error: unknown): boolean {
   return (error as S3Error).name === 'NoSuchKey'
 }

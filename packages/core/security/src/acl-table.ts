@@ -23,7 +23,10 @@ interface TypeIndex {
 
 const NONE: readonly Acl[] = Object.freeze([])
 
-/** {@link Acls} that can be changed. The cost of a change or a lookup does not depend on the number of ACLs for other resources. */
+/**
+ * {@link Acls} that can be changed. The cost of a change or a lookup does not depend on the number of ACLs for other
+ * resources.
+ */
 export class AclTable implements Acls {
   size = 0
   version = 0

@@ -10,8 +10,9 @@ const ESCAPED_TEXT = String.raw`((?:\\.|[^\\/])*)`
 const RULE = new RegExp(String.raw`\s*(?:(DEFAULT)|RULE:${ESCAPED_TEXT}/${ESCAPED_TEXT}/([LU]?))?\s*(?:,|$)`, 'sy')
 
 /**
- * Reads Kafka's `ssl.principal.mapping.rules` (KIP-371): `RULE:pattern/replacement/` with an optional `L` or `U` for lower or upper case, or `DEFAULT`
- * for the whole subject, separated by commas. The first rule whose pattern matches the whole subject applies. Returns a string if a rule is invalid.
+ * Reads Kafka's `ssl.principal.mapping.rules` (KIP-371): `RULE:pattern/replacement/` with an optional `L` or `U` for
+ * lower or upper case, or `DEFAULT` for the whole subject, separated by commas. The first rule whose pattern matches
+ * the whole subject applies. Returns a string if a rule is invalid.
  */
 export function parsePrincipalMapping(text: string): PrincipalMapping | string {
   const rules: Rule[] = []

@@ -71,9 +71,9 @@ class Decisions {
 }
 
 /**
- * Authorizes by ACLs, like Kafka's authorizer of the same name: deny takes precedence over allow, and the default is to deny.
- * Decisions are cached until an ACL changes. All connections of a principal from one address share them, and when they take too much memory, the
- * oldest are evicted.
+ * Authorizes by ACLs, like Kafka's authorizer of the same name: deny takes precedence over allow, and the default is to
+ * deny. Decisions are cached until an ACL changes. All connections of a principal from one address share them, and when
+ * they take too much memory, the oldest are evicted.
  */
 export class StandardAuthorizer implements Authorizer {
   private readonly acls: Acls

@@ -21,7 +21,8 @@ export interface ConfigKey {
   /** Whether the value can change while the broker runs. */
   readonly dynamic: boolean
   /**
-   * For topic and group settings: the broker settings that give the default, in order of priority, e.g. `log.retention.ms`, `log.retention.minutes`.
+   * For topic and group settings: the broker settings that give the default, in order of priority, e.g.
+   * `log.retention.ms`, `log.retention.minutes`.
    */
   readonly brokerKeys: readonly BrokerDefault[]
   /** Returns null if the text is valid. Otherwise returns the requirement, worded to follow "KEY=VALUE: ". */

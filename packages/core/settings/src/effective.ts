@@ -56,7 +56,9 @@ export function unknownSetting(name: string, known: Iterable<string>, owner: str
   return `unknown ${owner} setting ${JSON.stringify(name.slice(0, 200))}; the ${owner} settings are ${settings}`
 }
 
-/** What is wrong with the value of a broker setting; null if it is valid. Unknown settings are accepted, as in Kafka. */
+/**
+ * What is wrong with the value of a broker setting; null if it is valid. Unknown settings are accepted, as in Kafka.
+ */
 export function brokerConfigProblem(name: string, value: string): string | null {
   const key = BROKER_KEYS.get(name)
   const problem = key === undefined ? null : valueProblem(key, value)

@@ -247,7 +247,10 @@ export const INERT_BROKER_KEYS: readonly InertKey[] = [
   ['transaction.two.phase.commit.enable', boolean, 'false'],
 ]
 
-/** Settings that Kafka 4.4 keeps out of its documentation. They are accepted in server.properties, but tools do not show them. */
+/**
+ * Settings that Kafka 4.4 keeps out of its documentation. They are accepted in server.properties, but tools do not show
+ * them.
+ */
 export const INTERNAL_BROKER_KEYS: ReadonlySet<string> = new Set([
   'controller.performance.always.log.threshold.ms',
   'controller.performance.sample.period.ms',

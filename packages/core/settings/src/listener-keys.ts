@@ -4,7 +4,10 @@ import { INTERNAL_BROKER_KEYS } from './inert-keys.ts'
 import { isConnectionLimit } from './quota-keys.ts'
 import { isSecurityKey } from './security-keys.ts'
 
-/** A setting of one listener: `listener.name.clients.plain.sasl.jaas.config` has the listener `clients`, the mechanism `plain` and the key `sasl.jaas.config`. */
+/**
+ * A setting of one listener:
+ * `listener.name.clients.plain.sasl.jaas.config` has the listener `clients`, the mechanism `plain` and the key `sasl.jaas.config`.
+ */
 export interface ListenerKey {
   /** The listener name as written, which may contain dots. */
   readonly listener: string
@@ -18,7 +21,10 @@ const MECHANISMS = ['plain', 'scram-sha-256', 'scram-sha-512', 'oauthbearer', 'g
 /** Matches the settings that can be set per SASL mechanism. */
 const OF_MECHANISM = /^(?:sasl\.|connections\.max\.reauth\.ms$)/
 
-/** Security settings of Kafka's clients, and of brokers of Kafka 4.4. They have no effect here, and ignoring them does not weaken security. */
+/**
+ * Security settings of Kafka's clients, and of brokers of Kafka 4.4. They have no effect here, and ignoring them does
+ * not weaken security.
+ */
 const OTHER_KEYS: ReadonlySet<string> = new Set([
   'sasl.mechanism',
   'sasl.oauthbearer.allow.unverified.audience',

@@ -91,7 +91,10 @@ export function directoryNameError(path: string): MillraceError | null {
 interface DirectoryState {
   readonly path: string
   readonly meta: MetaProperties | null
-  /** Why its meta.properties must be written: the directory is new, or the file was damaged and is restored from the other directories. */
+  /**
+   * Why its meta.properties must be written: the directory is new, or the file was damaged and is restored from the
+   * other directories.
+   */
   readonly unwritten: 'new' | 'restored' | null
   readonly mountPoint: string | null
   readonly failure: IoError | null
@@ -100,8 +103,9 @@ interface DirectoryState {
 type Step = (dir: DirectoryState) => Promise<Partial<DirectoryState>>
 
 /**
- * Reads and locks all directories, and formats the empty ones. A directory that cannot be read or written is returned with its failure. Rejects if all of
- * them failed, or if a directory belongs to Apache Kafka, to another node or to another cluster, or contains other files.
+ * Reads and locks all directories, and formats the empty ones. A directory that cannot be read or written is returned
+ * with its failure. Rejects if all of them failed, or if a directory belongs to Apache Kafka, to another node or to
+ * another cluster, or contains other files.
  */
 export async function openDirectories(
   world: World,
@@ -207,7 +211,10 @@ class DirectoryStart {
     return { meta: formatted, mountPoint }
   }
 
-  /** Checks whether a directory without meta.properties may be formatted. Creates it if it does not exist; changes nothing if it is rejected. */
+  /**
+   * Checks whether a directory without meta.properties may be formatted. Creates it if it does not exist; changes
+   * nothing if it is rejected.
+   */
   private async checkUnformatted(path: string): Promise<Partial<DirectoryState>> {
     const before = this.knownAt(path)
     if (before !== undefined) await this.checkMounted(before)
@@ -357,8 +364,9 @@ export async function writeClusterId(
 }
 
 /**
- * Syncs all directories above `path`. A power failure could otherwise remove a new directory with everything in it, even if its files were synced. Directories
- * that this process may not open or that are read-only are skipped, because it cannot have created anything in them.
+ * Syncs all directories above `path`. A power failure could otherwise remove a new directory with everything in it,
+ * even if its files were synced. Directories that this process may not open or that are read-only are skipped, because
+ * it cannot have created anything in them.
  */
 async function syncNames(disk: Disk, path: string): Promise<void> {
   for (let dir = path; parentPath(dir) !== dir; dir = parentPath(dir)) {

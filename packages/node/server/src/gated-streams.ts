@@ -8,7 +8,10 @@ const MAX_WAIT_US = 1_000_000
 
 type Acceptor = Pick<ByteStreams, 'listen'>
 
-/** Streams that accept client connections at once, so that a port in use is detected early, but read from them only after `open`. */
+/**
+ * Streams that accept client connections at once, so that a port in use is detected early, but read from them only
+ * after `open`.
+ */
 export interface GatedStreams {
   readonly streams: ByteStreams
   /** Wraps another acceptor, so that its connections also wait for `open`. */

@@ -94,7 +94,10 @@ class ListenerReader {
     return listeners
   }
 
-  /** As in Kafka, controller listeners use plain text if the file has no protocol map and no listener has the name of a secure protocol. */
+  /**
+   * As in Kafka, controller listeners use plain text if the file has no protocol map and no listener has the name of a
+   * secure protocol.
+   */
   private resolveProtocols(names: readonly string[], controllerNames: readonly string[]): Protocols {
     const { map, problems } = parseProtocolMap(this.text('listener.security.protocol.map'))
     for (const message of problems) this.report('listener.security.protocol.map', message)

@@ -67,7 +67,10 @@ export function parseAddresses(text: string): { addresses: readonly Address[]; p
   return { addresses, problems }
 }
 
-/** Reads `http.listener`, `schema.registry.listener` and `console.listener`: `host:port`, or `:port` for all interfaces. Returns null if it is neither. */
+/**
+ * Reads `http.listener`, `schema.registry.listener` and `console.listener`: `host:port`, or `:port` for all interfaces.
+ * Returns null if it is neither.
+ */
 export function parseHttpListener(text: string): Address | null {
   const address = parseAddress(text)
   return address?.host === '' ? { ...address, host: '0.0.0.0' } : address

@@ -24,13 +24,17 @@ export interface KnownDirectory {
 export interface MetaProperties {
   readonly directoryId: Uuid
   readonly clusterId: Uuid | null
-  /** All log directories of the node, so that a missing one can be identified by the others. Empty if there is only one. */
+  /**
+   * All log directories of the node, so that a missing one can be identified by the others. Empty if there is only one.
+   */
   readonly known: readonly KnownDirectory[]
   /** Whether the directory has the metadata log of a finalized cluster. */
   readonly isFinalized?: boolean
 }
 
-/** Reads the meta.properties of a directory; null if it has none. Rejects if the directory does not belong to this node. */
+/**
+ * Reads the meta.properties of a directory; null if it has none. Rejects if the directory does not belong to this node.
+ */
 export async function readMeta(disk: Disk, path: string, nodeId: number): Promise<MetaProperties | null> {
   const content = await fromCallback<Uint8Array | null>((done) => readSmallFile(disk, `${path}/${META}`, done))
   return content === null ? null : parseMeta(path, content, nodeId)

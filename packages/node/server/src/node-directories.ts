@@ -6,7 +6,9 @@ import type { NodeConfig } from './node-config.ts'
 /** The timeout for each startup step that makes a few disk calls. */
 const SECONDS = 20
 
-/** Opens the directories of a node, and finds the one with its metadata log. A directory whose disk hangs is offline. */
+/**
+ * Opens the directories of a node, and finds the one with its metadata log. A directory whose disk hangs is offline.
+ */
 export async function openNodeDirectories(
   world: World,
   config: NodeConfig,

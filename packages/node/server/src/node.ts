@@ -62,14 +62,20 @@ export interface Node {
 
 /** Options of {@link startNode}. */
 export interface StartOptions {
-  /** Locks a directory. Called for every directory before anything in it is changed; not needed for directories in memory. */
+  /**
+   * Locks a directory. Called for every directory before anything in it is changed; not needed for directories in
+   * memory.
+   */
   readonly lock?: LockDirectory
   /**
    * Set this if no other node can know this one yet. It can then create a cluster immediately, without waiting to be
    * contacted.
    */
   readonly isNew?: boolean
-  /** Opens a client of the cluster from which topics are copied. By default `migration.source.config` says how to reach it. */
+  /**
+   * Opens a client of the cluster from which topics are copied. By default `migration.source.config` says how to reach
+   * it.
+   */
   readonly openSource?: () => Promise<Client>
   /** Runs the console and the schema registry in a process of their own. By default they run in this one. */
   readonly supervisor?: ServiceSupervisor

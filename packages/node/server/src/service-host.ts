@@ -20,7 +20,10 @@ interface StartDeps extends Omit<HttpServiceHostDeps, 'config'> {
   readonly openSource: (() => Promise<Client>) | undefined
 }
 
-/** The embedded services of a node: HTTP servers other than the operator endpoint, topic mirroring and the scheduler. They never block startup or shutdown. */
+/**
+ * The embedded services of a node: HTTP servers other than the operator endpoint, topic mirroring and the scheduler.
+ * They never block startup or shutdown.
+ */
 export class ServiceHost {
   /** Null until the node serves clients. */
   scheduler: NodeScheduler | null = null

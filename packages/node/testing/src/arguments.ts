@@ -12,7 +12,10 @@ const { flag, numberAtLeast, objectOf, oneOf, optional, text, recordOf, integerA
 /** Checks the arguments of the public functions. */
 export const check = argument.createChecker(process)
 
-/** How long a test cluster waits by default. The tests of this repository change it, because they also run on busy machines. */
+/**
+ * How long a test cluster waits by default. The tests of this repository change it, because they also run on busy
+ * machines.
+ */
 export const DEFAULTS = {
   /** Most test runners time out after 5 s, and the error must be reported before that. */
   timeoutMs: 4_000,

@@ -203,7 +203,10 @@ export class ClusterNode {
     }
   }
 
-  /** Whether this node is a committed voter of the controller quorum, or has read in the log that it was removed from the voters. */
+  /**
+   * Whether this node is a committed voter of the controller quorum, or has read in the log that it was removed from
+   * the voters.
+   */
   private isInQuorum({ controller }: Node): boolean {
     const raft = controller?.raft ?? null
     if (controller === null || raft === null || raft.commitIndex < Math.max(1, raft.votersIndex)) return false

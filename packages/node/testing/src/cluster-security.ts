@@ -7,7 +7,10 @@ import { caCertificate, jaasText, securedListener } from './secured-listener.ts'
 
 /** The security options of a test cluster. */
 export interface SecurityOptions {
-  /** Passwords by user name. Clients must then use TLS, trust the CA in `cluster.ca`, and authenticate with SASL PLAIN or SCRAM. */
+  /**
+   * Passwords by user name. Clients must then use TLS, trust the CA in `cluster.ca`, and authenticate with SASL PLAIN
+   * or SCRAM.
+   */
   readonly users?: Readonly<Record<string, string>>
   /** Enables authorization, with these ACLs, for example from `aclsFor`. Like `users`, it requires TLS and SASL. */
   readonly acls?: readonly NewAcl[]

@@ -25,7 +25,9 @@ function nodeName(id: number, isSecured: boolean): string {
   return isSecured ? `127.0.1.${id}` : `node${id}`
 }
 
-/** Creates the configuration of a node. Nodes reach each other by name over a network in memory, which uses no ports. */
+/**
+ * Creates the configuration of a node. Nodes reach each other by name over a network in memory, which uses no ports.
+ */
 export function buildNodeConfig(
   id: number,
   ports: readonly number[],

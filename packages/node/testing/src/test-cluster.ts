@@ -23,7 +23,10 @@ export interface TestClusterOptions extends SecurityOptions {
   readonly apply?: string
   /** Settings of every node, with Kafka's names. They override the defaults of a test cluster. */
   readonly properties?: Readonly<Record<string, string>>
-  /** Gives the cluster the API versions, limits and rejections of another service. `msk-iam` requires TLS and SASL, so connect with `cluster.connection`. */
+  /**
+   * Gives the cluster the API versions, limits and rejections of another service. `msk-iam` requires TLS and SASL, so
+   * connect with `cluster.connection`.
+   */
   readonly imitate?: ImitatedService
   /**
    * The racks to assign to the nodes, round-robin. A consumer with the `rack` option then reads from the replica in its
@@ -41,8 +44,8 @@ export interface TestClusterOptions extends SecurityOptions {
   /** Creates the logger of a node. By default, log messages are kept in memory. */
   readonly log?: (node: number) => Logger
   /**
-   * The timeout of `records`, `leader`, `inSync`, `stable` and `caughtUp`. Default 4 s: below the 5 s test timeout of vitest and jest, so
-   * that the error shows what was missing.
+   * The timeout of `records`, `leader`, `inSync`, `stable` and `caughtUp`. Default 4 s: below the 5 s test timeout of
+   * vitest and jest, so that the error shows what was missing.
    */
   readonly timeoutMs?: number
 }
@@ -83,11 +86,17 @@ export interface TestCluster extends AsyncDisposable {
   readonly ca: string | null
   /** @deprecated Use `ca`. */
   readonly authority: string | null
-  /** The connection options of `client`, for the code under test: the addresses, and on a secured cluster the CA and the credentials. */
+  /**
+   * The connection options of `client`, for the code under test: the addresses, and on a secured cluster the CA and the
+   * credentials.
+   */
   readonly connection: TestLogin['connection']
   /** `connection` as Kafka's client settings, for a properties file. */
   readonly clientProperties: TestLogin['clientProperties']
-  /** `http://host:port` of every node's HTTP endpoint, or `https://…` on a secured cluster; empty without the option `http`. */
+  /**
+   * `http://host:port` of every node's HTTP endpoint, or `https://…` on a secured cluster; empty without the option
+   * `http`.
+   */
   readonly http: readonly string[]
   /**
    * The schema registry's URL (`http://host:port`), or empty without the `registry` option. The registry survives
@@ -97,7 +106,10 @@ export interface TestCluster extends AsyncDisposable {
    * is open, even with `users`.
    */
   readonly registry: string
-  /** `http://host:port` of the console; empty without the option `console`. It stays up when nodes are killed, and requires no authentication, even with `users`. */
+  /**
+   * `http://host:port` of the console; empty without the option `console`. It stays up when nodes are killed, and
+   * requires no authentication, even with `users`.
+   */
   readonly console: string
   /** A client of the cluster, closed together with it. No ACL restricts it, except with the option `secured`. */
   readonly client: Client
@@ -121,7 +133,9 @@ export interface TestCluster extends AsyncDisposable {
     records: readonly TestRecord<NoInfer<V> | null, NoInfer<K>>[],
     formats?: RecordFormats<K, V>,
   ): Promise<void>
-  /** All records of a topic, sorted by partition and offset. With `count` it waits until there are at least that many. */
+  /**
+   * All records of a topic, sorted by partition and offset. With `count` it waits until there are at least that many.
+   */
   records<K = string, V = string>(topic: string, options?: ReadOptions<K, V>): Promise<ConsumedRecord<K, V>[]>
   /** The node that leads a partition (default 0). Waits until a running node is elected. */
   leader(topic: string, partition?: number, options?: WaitOptions): Promise<number>
@@ -143,22 +157,22 @@ export interface TestCluster extends AsyncDisposable {
    */
   start(id: number, how?: { readonly wipe?: boolean }): Promise<void>
   /**
-   * Pauses a node, like SIGSTOP or a long GC pause: its connections stay open, but it does nothing. Other nodes replace it
-   * after `broker.session.timeout.ms` (9 s).
+   * Pauses a node, like SIGSTOP or a long GC pause: its connections stay open, but it does nothing. Other nodes replace
+   * it after `broker.session.timeout.ms` (9 s).
    */
   pause(id: number): void
   /** Resumes a paused node. It then receives everything that was sent to it. */
   resume(id: number): void
   /**
-   * Creates a network partition between two nodes, or between a node and all clients. `silent`, the default: connections stay open, but nothing
-   * arrives. `broken`: they are closed, and new ones are refused.
+   * Creates a network partition between two nodes, or between a node and all clients. `silent`, the default:
+   * connections stay open, but nothing arrives. `broken`: they are closed, and new ones are refused.
    */
   cut(one: Endpoint, other: Endpoint, how?: Cut): void
   /** Restores one connection, or all of them. Data sent during a `silent` partition is then delivered. */
   heal(one?: Endpoint, other?: Endpoint): Promise<void>
   /**
-   * Injects latency into a node, replacing any previous delays: `slow(1, 200)` delays incoming network traffic, `slow(1, { diskMs: 50 })` disk
-   * operations. `slow(1, 0)` removes the delays.
+   * Injects latency into a node, replacing any previous delays: `slow(1, 200)` delays incoming network traffic,
+   * `slow(1, { diskMs: 50 })` disk operations. `slow(1, 0)` removes the delays.
    */
   slow(id: number, delay: number | Delays): void
   /**
@@ -168,7 +182,10 @@ export interface TestCluster extends AsyncDisposable {
   hold(api: string, options?: HoldOptions): RequestHold
   /** Makes all reads and writes in a directory of a node's disk fail. A node stops when all its `log.dirs` fail. */
   failDisk(id: number, path: string): void
-  /** Restores a failed directory; its content is unchanged. A node uses a failed log directory again only after a restart. */
+  /**
+   * Restores a failed directory; its content is unchanged. A node uses a failed log directory again only after a
+   * restart.
+   */
   repairDisk(id: number, path: string): void
   /** @deprecated Use `failDisk`. */
   breakFolder(id: number, path: string): void
@@ -176,9 +193,10 @@ export interface TestCluster extends AsyncDisposable {
   mendFolder(id: number, path: string): void
 
   /**
-   * Advances the clocks and timers of all nodes, for example by `7d`. Resolves when the work that became due, such as retention and scheduled records, is complete.
-   * Clients stay on real time: records that they stamp with the current time get the time of the nodes, and a group member whose session timeout is
-   * shorter than the jump times out and rejoins automatically.
+   * Advances the clocks and timers of all nodes, for example by `7d`. Resolves when the work that became due, such as
+   * retention and scheduled records, is complete. Clients stay on real time: records that they stamp with the current
+   * time get the time of the nodes, and a group member whose session timeout is shorter than the jump times out and
+   * rejoins automatically.
    */
   advance(by: Duration): Promise<void>
   /** The time of the nodes, in milliseconds since 1970. */

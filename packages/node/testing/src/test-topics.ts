@@ -1,7 +1,10 @@
 import { argument, MillraceError } from '@millrace/base'
 import type { Client, Data, ProducerHeaders, ProducerRecord, RecordFormats } from '@millrace/client'
 
-/** A record for a test. Null is a tombstone. Without a format, text and bytes are written as they are, and any other value as JSON. */
+/**
+ * A record for a test. Null is a tombstone. Without a format, text and bytes are written as they are, and any other
+ * value as JSON.
+ */
 export interface TestRecord<V = unknown, K = Data> {
   /** The key, which also chooses the partition. Default: none. */
   readonly key?: K | null

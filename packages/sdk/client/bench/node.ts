@@ -9,7 +9,10 @@ export interface BenchNode {
   readonly stop: () => Promise<void>
 }
 
-/** Runs a node in its own process, so that it does not share a thread with the measured client. Without a directory its data is in memory. */
+/**
+ * Runs a node in its own process, so that it does not share a thread with the measured client. Without a directory its
+ * data is in memory.
+ */
 export async function startNode(directory?: string): Promise<BenchNode> {
   const data = directory === undefined ? [] : ['--data', directory]
   return await startDev(['--port', String(await freePort()), ...data])

@@ -37,15 +37,27 @@ const { flag, numberAtLeast, objectOf, oneOf, optional } = argument
 export interface ClientOptions extends ConnectionOptions {
   /** Aborting this signal closes the client. Consumers finish and commit their records, and producers flush theirs. */
   readonly signal?: AbortSignal
-  /** The module `@opentelemetry/api`. Enables `send` and `process` spans, trace context in the headers of records, and metrics. */
+  /**
+   * The module `@opentelemetry/api`. Enables `send` and `process` spans, trace context in the headers of records, and
+   * metrics.
+   */
   readonly openTelemetry?: OpenTelemetryApi
-  /** Whether the span of a handler is a `child` of the record's `send` span, which is the default, or only `linked` to it. */
+  /**
+   * Whether the span of a handler is a `child` of the record's `send` span, which is the default, or only `linked` to
+   * it.
+   */
   readonly processSpans?: 'child' | 'linked'
-  /** Receives warnings, and events such as lost connections and rebalances. Default: warnings go to `process.emitWarning`, and nothing else is logged. */
+  /**
+   * Receives warnings, and events such as lost connections and rebalances. Default: warnings go to
+   * `process.emitWarning`, and nothing else is logged.
+   */
   readonly logger?: ClientLogger
   /** Called when a request of this client completes or fails. */
   readonly onRequest?: (event: RequestEvent) => void
-  /** Returns more bootstrap addresses, so `bootstrap` may be empty. Called before the first request, and again after no broker could be reached. */
+  /**
+   * Returns more bootstrap addresses, so `bootstrap` may be empty. Called before the first request, and again after no
+   * broker could be reached.
+   */
   readonly discoverBrokers?: DiscoverBrokers
   /**
    * A custom socket factory for `createClient`, for example to use a proxy. It must handle TLS itself, so it cannot be
@@ -183,14 +195,19 @@ export class Client implements AsyncDisposable {
     return queue
   }
 
-  /** Creates a member of a group of processes that distribute work among themselves. It joins when `share` is called. */
+  /**
+   * Creates a member of a group of processes that distribute work among themselves. It joins when `share` is called.
+   */
   workGroup(options: WorkGroupOptions): WorkGroup {
     const group: WorkGroup = new WorkGroup(this.cluster, options, () => this.consumers.delete(group))
     this.consumers.add(group)
     return group
   }
 
-  /** Reads raw batches, for tools that mirror topics; otherwise use a consumer. `partitionBytes` is the maximum that a call returns. */
+  /**
+   * Reads raw batches, for tools that mirror topics; otherwise use a consumer. `partitionBytes` is the maximum that a
+   * call returns.
+   */
   batchReader(partitionBytes?: number): BatchReader {
     const reader: BatchReader = new BatchReader(this.cluster, () => this.consumers.delete(reader), partitionBytes)
     this.consumers.add(reader)
@@ -198,8 +215,8 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * Connects and authenticates now instead of with the first call, so that a wrong address or password is noticed at startup. Failures are retried for
-   * `retryTimeoutMs`, by default that of the client; 0 tries each address once.
+   * Connects and authenticates now instead of with the first call, so that a wrong address or password is noticed at
+   * startup. Failures are retried for `retryTimeoutMs`, by default that of the client; 0 tries each address once.
    */
   async connect({ retryTimeoutMs = this.cluster.options.retryTimeoutMs } = {}): Promise<void> {
     const policy = { ...this.cluster.retryPolicy(), timeoutMs: retryTimeoutMs }
@@ -207,8 +224,8 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * The metadata of a topic as producers and consumers see it, requested if it is missing or stale. Rejects with `KafkaError`
-   * UNKNOWN_TOPIC_OR_PARTITION if the topic does not exist.
+   * The metadata of a topic as producers and consumers see it, requested if it is missing or stale. Rejects with
+   * `KafkaError` UNKNOWN_TOPIC_OR_PARTITION if the topic does not exist.
    */
   async metadata(topic: string, options: MetadataOptions = {}): Promise<TopicMetadata> {
     check('client.metadata', METADATA_OPTIONS, options)
@@ -253,7 +270,10 @@ export class Client implements AsyncDisposable {
     return tracing.process(options.group, record, handle)
   }
 
-  /** Closes the consumers, flushes the producers, then closes all connections. Never rejects. Afterwards nothing keeps the process running. */
+  /**
+   * Closes the consumers, flushes the producers, then closes all connections. Never rejects. Afterwards nothing keeps
+   * the process running.
+   */
   async close(options: CloseOptions = {}): Promise<void> {
     const closeOptions = validOrDefaults('client.close', CLOSE_OPTIONS, options)
     const deadline = this.cluster.world.now() + (closeOptions.timeoutMs ?? 0)

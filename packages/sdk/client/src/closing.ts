@@ -5,7 +5,10 @@ import type { ClientTimer, ClientWorld } from './world.ts'
 const { numberAtLeast, objectOf, optional } = argument
 
 export interface CloseOptions {
-  /** Records that are not acknowledged within this time fail with `ClosedError`. Default: only the delivery timeout applies. */
+  /**
+   * Records that are not acknowledged within this time fail with `ClosedError`. Default: only the delivery timeout
+   * applies.
+   */
   readonly timeoutMs?: number
 }
 

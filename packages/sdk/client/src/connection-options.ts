@@ -5,7 +5,10 @@ import type { TlsOptions } from './security/tls.ts'
 
 const { listOf, numberAtLeast, optional, orNull, text } = argument
 
-/** The address of the cluster, how to connect to it, and timeouts. Everything that connects to a cluster takes these options. */
+/**
+ * The address of the cluster, how to connect to it, and timeouts. Everything that connects to a cluster takes these
+ * options.
+ */
 export interface ConnectionOptions {
   /**
    * `host:port` of one or more brokers, from which the client learns the others. Name several, so that it can start
@@ -25,7 +28,10 @@ export interface ConnectionOptions {
   readonly retryTimeoutMs?: number
   /** The metadata of topics in use is refreshed after this time, to find new partitions. Default 5 minutes. */
   readonly metadataMaxAgeMs?: number
-  /** The rack or availability zone of this process. Consumers read from a replica in it, if the brokers have a `replica.selector.class`. */
+  /**
+   * The rack or availability zone of this process. Consumers read from a replica in it, if the brokers have a
+   * `replica.selector.class`.
+   */
   readonly rack?: string | undefined
   /** The default for the option `maxRequestBytes` of all producers, including those of dead letters and streams. */
   readonly maxRequestBytes?: number

@@ -154,7 +154,10 @@ export function reactionTo(code: number): Reaction {
   return (REACTIONS as Readonly<Partial<Record<string, Reaction>>>)[errorName(code)] ?? 'fail'
 }
 
-/** Whether a request of any type may succeed on retry. Group membership errors are excluded: only a member can handle them. */
+/**
+ * Whether a request of any type may succeed on retry. Group membership errors are excluded: only a member can handle
+ * them.
+ */
 export function isRetriableCode(code: number): boolean {
   const reaction = reactionTo(code)
   return reaction === 'retry' || reaction === 'look up'

@@ -68,7 +68,10 @@ export class ClosedError extends Error {
   readonly fix: string = 'Close it only after its last use, or create a new one.'
 }
 
-/** The signal of a call was aborted before it completed. `cause` is the reason of the signal. A record whose `send` rejects with it was not written. */
+/**
+ * The signal of a call was aborted before it completed. `cause` is the reason of the signal. A record whose `send`
+ * rejects with it was not written.
+ */
 export class AbortError extends Error {
   override readonly name = 'AbortError'
   readonly code = 'ABORT_ERR'
@@ -127,7 +130,10 @@ export class SendAllError extends BatchError {
   }
 }
 
-/** Whether the error is marked as non-retriable. Foreign errors, such as those of `fetch`, are unmarked and assumed to be retriable. */
+/**
+ * Whether the error is marked as non-retriable. Foreign errors, such as those of `fetch`, are unmarked and assumed to
+ * be retriable.
+ */
 export function isFinal(error: unknown): boolean {
   return (error as { readonly retriable?: unknown } | null | undefined)?.retriable === false
 }

@@ -2,7 +2,10 @@ import { argument } from '@millrace/base'
 
 const { objectOf } = argument
 
-/** Validates an argument of a public function. Throws `MillraceError` CONFIG_INVALID; prints a warning once for each unknown property. */
+/**
+ * Validates an argument of a public function. Throws `MillraceError` CONFIG_INVALID; prints a warning once for each
+ * unknown property.
+ */
 export const check = argument.createChecker(process)
 
 /** For functions such as `close` that must never fail: ignores invalid options with a warning. */

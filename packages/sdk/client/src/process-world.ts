@@ -14,7 +14,10 @@ import type { ClientSocket, ClientTimer, ClientWorld, SocketHandler } from './wo
 /** The TCP keep-alive delay, which detects a dead broker even if no request is in flight. */
 const KEEP_ALIVE_MS = 30_000
 
-/** The production `ClientWorld`: the process that the client runs in. No other file of the client may use clocks, timers or sockets. */
+/**
+ * The production `ClientWorld`: the process that the client runs in. No other file of the client may use clocks, timers
+ * or sockets.
+ */
 export const PROCESS: ClientWorld = {
   process: {},
   now: () => performance.now(),

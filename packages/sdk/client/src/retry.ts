@@ -25,8 +25,8 @@ export function backoff(policy: BackoffPolicy, tries: number): number {
 }
 
 /**
- * Retries `attempt` with exponential backoff while it fails with retriable errors. After the timeout it rejects with the last
- * `KafkaError`, or with `TimeoutError` if no broker responded. Rejects immediately on a non-retriable error.
+ * Retries `attempt` with exponential backoff while it fails with retriable errors. After the timeout it rejects with
+ * the last `KafkaError`, or with `TimeoutError` if no broker responded. Rejects immediately on a non-retriable error.
  */
 export async function withRetries<T>(
   what: string,

@@ -73,7 +73,8 @@ export function sleep(world: ClientWorld, ms: number, signal?: AbortSignal): Pro
 }
 
 /**
- * Calls `callback` after this time, once pending input has been read: after a process pause, timers fire before I/O is processed.
+ * Calls `callback` after this time, once pending input has been read: after a process pause, timers fire before I/O is
+ * processed.
  */
 export function afterPendingIo(
   world: Pick<ClientWorld, 'after' | 'afterReading'>,

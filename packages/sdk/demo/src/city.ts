@@ -59,14 +59,19 @@ export interface CityOptions {
 export const SPEED = 10
 /** Calls of `tick` per simulated second. */
 export const TICKS = 10
-/** There is one new rider per second for this many drivers. A ride takes about a minute, so a third of the drivers are busy. */
+/**
+ * There is one new rider per second for this many drivers. A ride takes about a minute, so a third of the drivers are
+ * busy.
+ */
 const DRIVERS_PER_RIDER = 200
 const RETRY_TICKS = 2 * TICKS
 const RUSH_TICKS = 30 * TICKS
 const FARTHEST_BLOCKS = 5
 const MAX_WAITS = 200
 
-/** A city with drivers and riders. It has no clock and no I/O: the same seed and the same responses give the same city. */
+/**
+ * A city with drivers and riders. It has no clock and no I/O: the same seed and the same responses give the same city.
+ */
 export class City {
   /** The waiting times of recent riders until pickup, in seconds. */
   readonly waits: number[] = []

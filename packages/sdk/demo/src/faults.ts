@@ -21,7 +21,10 @@ export interface FaultOptions {
 
 const POLL_INTERVAL_MS = 50
 
-/** Kills a broker and starts it again, and then does the same with the service `arrival`. Rejects with an `AbortError` when the signal is aborted. */
+/**
+ * Kills a broker and starts it again, and then does the same with the service `arrival`. Rejects with an `AbortError`
+ * when the signal is aborted.
+ */
 export async function injectFaults(options: FaultOptions): Promise<void> {
   const node = await killBroker(options)
   await startBroker(options, node)

@@ -33,7 +33,10 @@ export function distance(from: Point, to: Point): number {
   return Math.abs(to.x - from.x) + Math.abs(to.y - from.y)
 }
 
-/** The position after the given distance on the way to a corner: along the street, and then along the avenue. A car turns only at corners. */
+/**
+ * The position after the given distance on the way to a corner: along the street, and then along the avenue. A car
+ * turns only at corners.
+ */
 export function drive(from: Point, to: Point, metres: number): Point {
   let { x, y } = from
   for (let left = metres; left > 0 && (x !== to.x || y !== to.y);) {

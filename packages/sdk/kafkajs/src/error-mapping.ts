@@ -66,7 +66,10 @@ export function protocolError(errorCode: number, message?: string): KafkaJSProto
   })
 }
 
-/** Translates an error of the client, and keeps its message and advice in `detail` and `fix`. Other errors are returned unchanged. */
+/**
+ * Translates an error of the client, and keeps its message and advice in `detail` and `fix`. Other errors are returned
+ * unchanged.
+ */
 export function toKafkaJSError(error: unknown): Error {
   if (error instanceof BatchError || (error instanceof TimeoutError && error.cause)) return toKafkaJSError(error.cause)
   const translated = translate(error)

@@ -61,7 +61,9 @@ type Listener = (event: InstrumentationEvent<Untyped>) => unknown
 
 let nextId = 0
 
-/** The listeners of a producer, consumer or admin client. Their errors are logged, and never reach the code that emits. */
+/**
+ * The listeners of a producer, consumer or admin client. Their errors are logged, and never reach the code that emits.
+ */
 export class Emitter {
   private readonly role: Role
   private readonly names: Readonly<Record<string, string>>

@@ -18,7 +18,9 @@ export interface InnerType extends Type {
   _write(tap: object, value: unknown): void
 }
 
-/** A field of an avsc record. Its default is evaluated lazily, and is not needed to read a record with its own schema. */
+/**
+ * A field of an avsc record. Its default is evaluated lazily, and is not needed to read a record with its own schema.
+ */
 export class RecordField {
   readonly name: string
   readonly type: InnerType

@@ -243,7 +243,9 @@ function dateTypes(avsc: Library): Record<string, LogicalClass> {
   return { date: dateType(DAY_MS), 'timestamp-millis': dateType(1), 'timestamp-micros': dateType(1 / 1000) }
 }
 
-/** Decimals are strings, such as "12.50", because a number would not be exact. Numbers and bigints can be written, too. */
+/**
+ * Decimals are strings, such as "12.50", because a number would not be exact. Numbers and bigints can be written, too.
+ */
 export function decimalType(avsc: Library): LogicalClass {
   return class extends avsc.types.LogicalType {
     readonly scale: number

@@ -6,7 +6,10 @@ import { hidesContent, withoutMap } from './maps.ts'
 /** Matches digit runs that may be too long for a JavaScript number to hold exactly. */
 const LONG_NUMBER = /\d{16}/
 
-/** Parses JSON. Integers that a number does not hold exactly become bigints. `value` is what `JSON.parse` returns, if the caller has it already. */
+/**
+ * Parses JSON. Integers that a number does not hold exactly become bigints. `value` is what `JSON.parse` returns, if
+ * the caller has it already.
+ */
 export function parseExactly(text: string, value: unknown = JSON.parse(text)): unknown {
   return LONG_NUMBER.test(text) ? JSON.parse(text, exactInteger) : value
 }

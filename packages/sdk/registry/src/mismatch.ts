@@ -19,7 +19,9 @@ export function mismatch(expected: string, value: unknown): SchemaMismatch {
   )
 }
 
-/** Like `withoutMap`, for a writer that enumerates properties. Throws a `SchemaMismatch` if that would lose the content. */
+/**
+ * Like `withoutMap`, for a writer that enumerates properties. Throws a `SchemaMismatch` if that would lose the content.
+ */
 export function toEnumerable<T>(value: T): T {
   const object = withoutMap(value)
   if (hidesContent(object)) throw mismatch('a plain object or a Map with string keys', value)

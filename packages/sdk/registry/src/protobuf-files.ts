@@ -26,7 +26,10 @@ export interface ProtobufFile {
   readonly messages: readonly Declaration[]
 }
 
-/** Parses a schema, which is text or a compiled file in Base64. The standard files of Google and Confluent need no reference. */
+/**
+ * Parses a schema, which is text or a compiled file in Base64. The standard files of Google and Confluent need no
+ * reference.
+ */
 export function parseFile(protobuf: Library, schema: Schema, options: ParseOptions = {}): ProtobufFile {
   try {
     const parsed = readProtobuf(schema.text.trim(), resolvedReferences(schema), () => descriptorType(protobuf))

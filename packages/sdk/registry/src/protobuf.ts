@@ -16,7 +16,10 @@ export interface ProtobufOptions {
    * file's first message, and consumers use the message that each record names.
    */
   readonly message?: string
-  /** Whether timestamps are `Date`. With `false` they are `{ seconds, nanos }`, which is finer than milliseconds. Default true. */
+  /**
+   * Whether timestamps are `Date`. With `false` they are `{ seconds, nanos }`, which is finer than milliseconds.
+   * Default true.
+   */
   readonly dates?: boolean
 }
 

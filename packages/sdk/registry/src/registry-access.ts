@@ -4,12 +4,18 @@ import { passwordOrToken } from '@millrace/client/internal'
 
 type Secret = string | (() => string | Promise<string>)
 
-/** A user name and password, or a token. A function is called for each request, so that a changed secret needs no restart. */
+/**
+ * A user name and password, or a token. A function is called for each request, so that a changed secret needs no
+ * restart.
+ */
 export type RegistryAuth = { readonly username: string; readonly password: Secret } | { readonly token: Secret }
 
 /** Where the registry is, and how to connect to it. */
 export interface RegistryConnection {
-  /** The URL of the registry, or several URLs of one cluster, which are tried in turn. They may include a path, a user and a password. */
+  /**
+   * The URL of the registry, or several URLs of one cluster, which are tried in turn. They may include a path, a user
+   * and a password.
+   */
   readonly url: string | readonly string[]
   /**
    * The application's cluster connection options. Unless the registry has its own `tls` and credentials, the cluster's
@@ -18,7 +24,10 @@ export interface RegistryConnection {
   readonly connection?: Partial<ConnectionOptions>
   /** The credentials for the registry. Default: those in `url`, or else those of `connection`. */
   readonly auth?: RegistryAuth
-  /** The trusted CAs and the client certificate for HTTPS, as for `createClient`. Default: those of `connection`, or Node's default CAs. */
+  /**
+   * The trusted CAs and the client certificate for HTTPS, as for `createClient`. Default: those of `connection`, or
+   * Node's default CAs.
+   */
   readonly tls?: TlsOptions
   /** Additional headers of each request. */
   readonly headers?: Readonly<Record<string, string>>

@@ -111,7 +111,10 @@ export class RegistryAdmin {
     return found.toSorted(bySubject)
   }
 
-  /** The schema with this id or GUID, with its references. The result is cached. The id is resolved in the context of `subject`. */
+  /**
+   * The schema with this id or GUID, with its references. The result is cached. The id is resolved in the context of
+   * `subject`.
+   */
   schemaWithId(id: number | string, subject?: string): Promise<Schema> {
     return this.schemas.withId(id, subject)
   }

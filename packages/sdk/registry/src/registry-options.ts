@@ -29,9 +29,10 @@ interface Settings {
 }
 
 /**
- * Reads the options of `schemaRegistry` from a Kafka client properties file or an object: `schema.registry.url`, `basic.auth.…`, `bearer.auth.…` and
- * `schema.registry.ssl.…`. Without its own credentials or TLS settings, the registry is accessed with those of the cluster. Rejects with `MillraceError`
- * CONFIG_INVALID for settings that cannot be honoured.
+ * Reads the options of `schemaRegistry` from a Kafka client properties file or an object: `schema.registry.url`,
+ * `basic.auth.…`, `bearer.auth.…` and `schema.registry.ssl.…`. Without its own credentials or TLS settings, the
+ * registry is accessed with those of the cluster. Rejects with `MillraceError` CONFIG_INVALID for settings that cannot
+ * be honoured.
  */
 export async function registryOptions(source: string | Readonly<Record<string, string>>): Promise<RegistryConnection> {
   // Call `clientConfig` first, because it reports an unreadable file properly.

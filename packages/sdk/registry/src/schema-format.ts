@@ -19,8 +19,8 @@ export type SubjectNameStrategy =
 
 export interface SchemaFormatOptions {
   /**
-   * The writer schema of a producer, and the reader schema of a consumer. Default: a producer uses the subject's latest schema at the time it sends
-   * its first record; a consumer uses the schema of each record.
+   * The writer schema of a producer, and the reader schema of a consumer. Default: a producer uses the subject's latest
+   * schema at the time it sends its first record; a consumer uses the schema of each record.
    */
   readonly schema?: string | object
   /** Schemas that `schema` uses. */

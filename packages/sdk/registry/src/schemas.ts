@@ -51,7 +51,10 @@ export interface Stored {
   readonly references?: readonly Pin[] | null
 }
 
-/** Reads and registers schemas. Ids are cached, because they never change. Versions are not: a deleted subject restarts at 1. */
+/**
+ * Reads and registers schemas. Ids are cached, because they never change. Versions are not: a deleted subject restarts
+ * at 1.
+ */
 export class Schemas {
   private readonly http: RegistryHttp
   private readonly byId = new LoadingCache<string, Schema>()

@@ -2,7 +2,8 @@ import { asBuffer } from '@millrace/base'
 import type { FormatContext } from '@millrace/client'
 import { SchemaError } from './errors.ts'
 
-// Confluent's wire format: the magic byte 0, the 4-byte schema id, then the value. Protobuf has the message indexes in between.
+// Confluent's wire format: the magic byte 0, the 4-byte schema id, then the value. Protobuf has the message indexes in
+// between.
 const MAGIC = 0
 /** The length of the magic byte and the id. */
 export const PREFIX_BYTES = 5

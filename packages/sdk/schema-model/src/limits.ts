@@ -10,7 +10,8 @@ export class InvalidSchema extends Error {
   override readonly name = 'InvalidSchema'
 }
 
-// Any client may send a schema, so these limits keep one request from blocking the node. They are far above what applications use.
+// Any client may send a schema, so these limits keep one request from blocking the node. They are far above what
+// applications use.
 
 /** The maximum length of a schema. A longer one would exceed the brokers' default record size limit. */
 const MAX_CHARACTERS = 1_048_576

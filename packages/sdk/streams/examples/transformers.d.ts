@@ -1,4 +1,5 @@
-// The part of @huggingface/transformers that support.ts uses. This repository does not install it, because it is large; `npm run e2e -- streams-model` does.
+// The part of @huggingface/transformers that support.ts uses. This repository does not install it, because it is large;
+// `npm run e2e -- streams-model` does.
 declare module '@huggingface/transformers' {
   export function pipeline(
     task: 'feature-extraction',

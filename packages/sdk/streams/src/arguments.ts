@@ -1,6 +1,9 @@
 import { argument } from '@millrace/base'
 
-/** Validates the options of a public function. Throws `MillraceError` CONFIG_INVALID if they are not an object, and warns once about each unknown option. */
+/**
+ * Validates the options of a public function. Throws `MillraceError` CONFIG_INVALID if they are not an object, and
+ * warns once about each unknown option.
+ */
 export const checkOptions = argument.createChecker(process)
 
 /** An option whose value is checked where it is used. */

@@ -22,8 +22,9 @@ export interface RowSource extends Pick<StreamRecord, 'timestamp' | 'headers'> {
 }
 
 /**
- * A record on its way through the steps of a task. In a table it is a change: `value` is null after a deletion, and `old` is the value before
- * the change, or null. All rows have the same fields in the same order, so that V8 compiles the steps for one shape.
+ * A record on its way through the steps of a task. In a table it is a change: `value` is null after a deletion, and
+ * `old` is the value before the change, or null. All rows have the same fields in the same order, so that V8 compiles
+ * the steps for one shape.
  */
 export class Row<K = unknown, V = unknown> implements StreamRecord<K, V> {
   readonly key: K
@@ -83,7 +84,10 @@ export function timerRow(key: unknown, timestamp: number): StreamRecord {
   return { key, value: null, timestamp, headers: NO_HEADERS }
 }
 
-/** Copies arrays and plain objects, and shares the rest, such as dates and bytes. `copies` holds the copies so far, because a value can be cyclic. */
+/**
+ * Copies arrays and plain objects, and shares the rest, such as dates and bytes. `copies` holds the copies so far,
+ * because a value can be cyclic.
+ */
 function deepCopy<T>(value: T, copies: Map<object, object>): T {
   if (typeof value !== 'object' || value === null) return value
   const isList = Array.isArray(value)

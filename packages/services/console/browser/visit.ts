@@ -10,8 +10,8 @@ let awaited: AbortSignal | null = null
 
 /**
  * Navigates without a full page load: unchanged elements stay, with their focus, scroll position and input.
- * `how` selects the effect on the browser history. `open` adds an entry like `push`, but keeps the scroll position. A `refresh` yields
- * to a navigation by the user.
+ * `how` selects the effect on the browser history. `open` adds an entry like `push`, but keeps the scroll position. A
+ * `refresh` yields to a navigation by the user.
  */
 export async function visit(address: string, how: 'push' | 'open' | 'replace' | 'keep' | 'refresh'): Promise<boolean> {
   if (how === 'refresh' && awaited !== null) return false

@@ -8,9 +8,15 @@ export interface ConsoleCluster {
   readonly client: Client
   /** The HTTP endpoints of Millrace's nodes; null for clusters that have none. */
   readonly nodes: NodeEndpoints | null
-  /** The schema registry with the console's own credentials, if there is one. It serves users who have no `UserRegistry`. */
+  /**
+   * The schema registry with the console's own credentials, if there is one. It serves users who have no
+   * `UserRegistry`.
+   */
   readonly schemas?: SchemaRegistry | null
-  /** `super.users` and `allow.everyone.if.no.acl.found`, which Apache Kafka hides. They are needed only if the registry does not authorize users itself. */
+  /**
+   * `super.users` and `allow.everyone.if.no.acl.found`, which Apache Kafka hides. They are needed only if the registry
+   * does not authorize users itself.
+   */
   readonly authorizerProperties?: ReadonlyMap<string, string>
   readonly authenticator: ConsoleAuth
   /** The cluster's display name. Default: its ID. */
@@ -38,7 +44,9 @@ export interface ConsoleLogin {
 /** The schema registry with the credentials of a user. */
 export interface UserRegistry {
   readonly registry: SchemaRegistry
-  /** Whether the registry is known to apply the user's ACLs. Otherwise the console hides the subjects that they deny. */
+  /**
+   * Whether the registry is known to apply the user's ACLs. Otherwise the console hides the subjects that they deny.
+   */
   readonly authorizesUser: boolean
 }
 

@@ -14,7 +14,10 @@ export interface LivePipeline extends AsyncDisposable {
   readonly missing: string
 }
 
-/** The connector `shop-file` writes to the topic `shipments`, the application `delays` reads it and writes `late-shipments`, and the sink `reports` fails. */
+/**
+ * The connector `shop-file` writes to the topic `shipments`, the application `delays` reads it and writes
+ * `late-shipments`, and the sink `reports` fails.
+ */
 export async function startPipeline({
   connection,
   clientProperties,

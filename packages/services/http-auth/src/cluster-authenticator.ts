@@ -27,11 +27,17 @@ export interface ClusterAuthenticatorOptions {
    * unless it is OAUTHBEARER.
    */
   readonly connection: ConnectionOptions
-  /** The brokers' `sasl.oauthbearer.sub.claim.name`, if it is known. It is needed only for names that the cluster cannot confirm. */
+  /**
+   * The brokers' `sasl.oauthbearer.sub.claim.name`, if it is known. It is needed only for names that the cluster cannot
+   * confirm.
+   */
   readonly claim?: string | undefined
 }
 
-/** The user name, or why there is none: the credentials are missing or invalid, or too many authentications are in progress. */
+/**
+ * The user name, or why there is none: the credentials are missing or invalid, or too many authentications are in
+ * progress.
+ */
 export type AuthenticationResult = { readonly user: string } | { readonly problem: 'needs login' | 'busy' }
 
 /** Authenticates users against the cluster: the nodes check their passwords and tokens, as for any client. */

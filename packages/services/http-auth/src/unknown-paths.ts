@@ -1,6 +1,9 @@
 import type { FastifyError, FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 
-/** Responds to requests that have no route, as Kafka Connect and Confluent's registry do. To be called before routes are added. */
+/**
+ * Responds to requests that have no route, as Kafka Connect and Confluent's registry do. To be called before routes are
+ * added.
+ */
 export function handleUnknownPaths(server: FastifyInstance): void {
   const paths: RegExp[] = []
   server.addHook('onRoute', ({ url }) => void paths.push(new RegExp(`^${url.replaceAll(/:\w+/g, '[^/]+')}/?$`)))
@@ -11,7 +14,10 @@ export function handleUnknownPaths(server: FastifyInstance): void {
   })
 }
 
-/** Responds to requests whose URL cannot be decoded, such as `/%zz`. For Fastify's `frameworkErrors` option: they have no route, and no hooks run for them. */
+/**
+ * Responds to requests whose URL cannot be decoded, such as `/%zz`. For Fastify's `frameworkErrors` option: they have
+ * no route, and no hooks run for them.
+ */
 export function handleBadUrl({ message }: FastifyError, _: FastifyRequest, reply: FastifyReply): void {
   void reply.code(400).send({ error_code: 400, message })
 }

@@ -29,7 +29,8 @@ export function balanceLeaders(layout: Layout): Steps {
 }
 
 /**
- * Transfers from the most loaded brokers to the least loaded. If no direct transfer is possible, it goes through intermediate brokers, whose load stays the same.
+ * Transfers from the most loaded brokers to the least loaded. If no direct transfer is possible, it goes through
+ * intermediate brokers, whose load stays the same.
  */
 function* balanceCounts(brokers: readonly BrokerSlot[], quantity: Quantity): Steps {
   for (let isEven = false; !isEven;) {

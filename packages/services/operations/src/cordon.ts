@@ -23,7 +23,10 @@ export async function cordon(client: AdminClient, id: number): Promise<boolean> 
   return (await setCordon(client, id, { append: '*' })) || setCordon(client, id, '*')
 }
 
-/** Lets a broker get new replicas again, on the disks that are not cordoned by path. Returns false if the cluster cannot do that now. */
+/**
+ * Lets a broker get new replicas again, on the disks that are not cordoned by path. Returns false if the cluster cannot
+ * do that now.
+ */
 export async function uncordon(client: AdminClient, id: number): Promise<boolean> {
   const isRunning = (await runningBrokers(client.admin)).includes(id)
   return setCordon(client, id, isRunning ? await remainingPaths(client, id) : { subtract: '*' })

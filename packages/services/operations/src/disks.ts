@@ -82,7 +82,10 @@ export class BrokerDisks {
     return dynamic?.includes('*') === true ? ['*', ...paths] : paths
   }
 
-  /** Starts the moves and waits for them. Rejects unless each replica is in its target afterwards, or has left the broker. */
+  /**
+   * Starts the moves and waits for them. Rejects unless each replica is in its target afterwards, or has left the
+   * broker.
+   */
   async move(moves: readonly DiskMove[], report: (progress: DiskMoveProgress) => void): Promise<void> {
     await this.admin.logDirs.move(moves)
     const bytes = moves.reduce((sum, move) => sum + move.bytes, 0)
@@ -190,7 +193,10 @@ export function planDiskMove(disks: readonly LogDir[], { topic, partition }: Top
   return { broker, topic, partition, from: current.path, path: target.path, bytes: current.bytes }
 }
 
-/** The moves that empty a directory: the largest replica first, each to the disk with the most space per replica. A running move keeps its target. */
+/**
+ * The moves that empty a directory: the largest replica first, each to the disk with the most space per replica. A
+ * running move keeps its target.
+ */
 export function planDiskDrain(disks: readonly LogDir[], path: string): readonly DiskMove[] {
   const source = requireOnline(findDisk(disks, path))
   const { broker } = source

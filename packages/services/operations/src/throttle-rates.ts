@@ -59,7 +59,10 @@ export class BrokerRates {
   }
 }
 
-/** Calls `change` with the rates of each running broker among `only`, and applies what it returns. Skips a broker that stops meanwhile. */
+/**
+ * Calls `change` with the rates of each running broker among `only`, and applies what it returns. Skips a broker that
+ * stops meanwhile.
+ */
 export async function updateRates(
   admin: Admin,
   change: (rates: BrokerRates, broker: number) => Changes | null,

@@ -174,7 +174,10 @@ async function updateLists(
   }
 }
 
-/** Turns a `BatchError` into its results, with null for the items that failed with one of these codes. Throws any other error. */
+/**
+ * Turns a `BatchError` into its results, with null for the items that failed with one of these codes. Throws any other
+ * error.
+ */
 function ignoring(...codes: readonly number[]): (error: unknown) => readonly (readonly ConfigEntry[] | null)[] {
   return (error) => {
     if (!(error instanceof BatchError)) throw error

@@ -34,7 +34,10 @@ const FIELDS = {
 }
 const STEPS = ['0', '1', '(-1)', '(-9)', "'n'", "'0'"]
 
-/** Random records and queries. Operators are mostly chained without parentheses, so that each side applies its own precedence. */
+/**
+ * Random records and queries. Operators are mostly chained without parentheses, so that each side applies its own
+ * precedence.
+ */
 export class QueryGenerator {
   private readonly random: SeededRandom
 

@@ -10,7 +10,10 @@ import {
 import type { WaitingRecord } from './payloads.ts'
 import type { ScheduleLog } from './schedule-log.ts'
 
-/** A record was cancelled, replaced or delivered since it was read. The transaction must abort, and may be retried with the current records. */
+/**
+ * A record was cancelled, replaced or delivered since it was read. The transaction must abort, and may be retried with
+ * the current records.
+ */
 export class ConflictError extends Error {
   override readonly name = 'ConflictError'
 }

@@ -32,8 +32,8 @@ const CALL = { bytes: 4 << 20, ms: 100 }
 const MAX_INFLATED_BYTES = 256 << 20
 
 /**
- * Reads waiting records by their offsets. A fetch returns whole batches, and neighbors in the log are usually due at about the same time, so the latest
- * fetches are cached.
+ * Reads waiting records by their offsets. A fetch returns whole batches, and neighbors in the log are usually due at
+ * about the same time, so the latest fetches are cached.
  */
 export class Payloads {
   private readonly log: ScheduleLog

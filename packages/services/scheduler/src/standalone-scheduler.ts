@@ -49,8 +49,9 @@ class HostedError extends MillraceError {
 }
 
 /**
- * The scheduler for Apache Kafka. It creates the schedule topics, and follows all of them. A work group decides which instance delivers for a topic, and
- * the others are its standbys. A problem with one topic is logged, and does not affect the others.
+ * The scheduler for Apache Kafka. It creates the schedule topics, and follows all of them. A work group decides which
+ * instance delivers for a topic, and the others are its standbys. A problem with one topic is logged, and does not
+ * affect the others.
  */
 export class StandaloneScheduler {
   private readonly deps: StandaloneDeps

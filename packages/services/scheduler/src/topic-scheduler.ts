@@ -55,7 +55,10 @@ const HANDOVER_MS = 250
 const CLOSE_TIMEOUT_MS = 2_000
 const BLOCKED = 'an open transaction blocks the schedule (millrace transaction list)'
 
-/** Schedules the records of one topic. As a standby it only keeps its index, so that it can take over at once. It retries after every error. */
+/**
+ * Schedules the records of one topic. As a standby it only keeps its index, so that it can take over at once. It
+ * retries after every error.
+ */
 export class TopicScheduler {
   private readonly deps: SchedulerDeps
   private readonly target: string

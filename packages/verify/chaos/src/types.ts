@@ -39,7 +39,9 @@ export interface ChaosNode {
   stop(): Promise<void>
   pause(): Promise<void>
   resume(): Promise<void>
-  /** Simulates a power failure: the process dies, and unsynced writes are lost. The node must not be running afterwards. */
+  /**
+   * Simulates a power failure: the process dies, and unsynced writes are lost. The node must not be running afterwards.
+   */
   cutPower(): Promise<void>
   /** Fills the disk of the node, or frees the space again. */
   fillDisk(full: boolean): Promise<void>
@@ -77,7 +79,10 @@ export interface Environment {
   close(options?: { readonly keep?: boolean }): Promise<void>
 }
 
-/** The clients of a run and the history of their operations. Times are microseconds since the start of the run, from one monotonic clock. */
+/**
+ * The clients of a run and the history of their operations. Times are microseconds since the start of the run, from one
+ * monotonic clock.
+ */
 export interface Workload {
   readonly history: readonly Operation[]
   /** The transactions, which are recorded separately from the history. */

@@ -176,7 +176,10 @@ function checkPhantoms({ name, commits, committed }: GroupPartition, findings: F
   }
 }
 
-/** Whether a request may still be in flight after the client has completed the operation: it got no response, or it retried. */
+/**
+ * Whether a request may still be in flight after the client has completed the operation: it got no response, or it
+ * retried.
+ */
 function mayComeLate({ outcome, error, copies = 1 }: Operation): boolean {
   return outcome === 'info' ? error === undefined : outcome === 'ok' && copies > 1
 }

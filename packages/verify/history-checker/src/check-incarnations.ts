@@ -86,7 +86,10 @@ function match(decisions: readonly Decision[], requests: readonly Operation[], f
   if (idle !== undefined) findings.add('idle-request', 'a request was acknowledged, but it has changed nothing', idle)
 }
 
-/** Bipartite matching: gives each of `ones` a distinct partner, reassigning earlier ones if necessary. Returns the first that stays unmatched. */
+/**
+ * Bipartite matching: gives each of `ones` a distinct partner, reassigning earlier ones if necessary. Returns the first
+ * that stays unmatched.
+ */
 function findUnmatched<A, B>(
   ones: readonly A[],
   partners: readonly B[],

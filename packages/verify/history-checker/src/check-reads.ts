@@ -2,7 +2,10 @@ import { logName, type Operation } from './operation.ts'
 import type { Findings } from './findings.ts'
 import type { HistoryIndex, PartitionHistory, Reader } from './history-index.ts'
 
-/** Checks each poll: its values were sent to this partition, each offset has only one value, and everything is below the high watermark. */
+/**
+ * Checks each poll: its values were sent to this partition, each offset has only one value, and everything is below the
+ * high watermark.
+ */
 export function checkReads(index: HistoryIndex, partition: PartitionHistory, findings: Findings): void {
   for (const poll of partition.polls) {
     for (const { value, offset } of poll.values) {

@@ -34,7 +34,9 @@ export class PartitionHistory {
   finalStart: number | null = null
   /** The high watermark in the final read, or null if that read did not cover the partition. */
   finalEnd: number | null = null
-  /** Whether there were transactions. They leave gaps in the offsets: control records, and records that were aborted. */
+  /**
+   * Whether there were transactions. They leave gaps in the offsets: control records, and records that were aborted.
+   */
   hasTransactions = false
   private readonly claimants = new Set<string>()
 
@@ -120,7 +122,10 @@ export class HistoryIndex {
     return transaction.outcome === 'unknown' && this.seen.has(transaction.name)
   }
 
-  /** Whether the send was acknowledged with acks=all and is part of no aborted transaction, so that its values must never be lost. */
+  /**
+   * Whether the send was acknowledged with acks=all and is part of no aborted transaction, so that its values must
+   * never be lost.
+   */
   isCommitted(send: Operation): boolean {
     return isAcknowledged(send) && this.isVisible(send)
   }

@@ -78,7 +78,10 @@ export interface Operation {
   /** The values that were sent or read, with their offsets; -1 if the offset is unknown. */
   readonly values: { readonly value: string; offset: number }[]
   readonly acks?: 0 | 1 | -1
-  /** The fetch offset of a poll, the timestamp or position of a lookup, or the offset of a `delete-records` (-1 for the high watermark). */
+  /**
+   * The fetch offset of a poll, the timestamp or position of a lookup, or the offset of a `delete-records` (-1 for the
+   * high watermark).
+   */
   readonly from?: number
   error?: number
   /**

@@ -1,6 +1,9 @@
 import type { ByteStreams, Disk, Entry, HardState, IoErrorCode, Peers, RaftStoreFactory, Timer } from '@millrace/base'
 
-/** One run of a node's process, or of a client, from start to exit. Every event belongs to an incarnation, and none runs after the incarnation has ended. */
+/**
+ * One run of a node's process, or of a client, from start to exit. Every event belongs to an incarnation, and none runs
+ * after the incarnation has ended.
+ */
 export interface Incarnation {
   /** The name used in output and the digest. `n2#3` is the third process of node 2. */
   readonly name: string
@@ -21,11 +24,17 @@ export interface Schedule {
   readonly nowUs: number
   /** The number of events that have run. */
   readonly events: number
-  /** The owner of the last event, so that invariants need to check only one node after each event. Null before the first. */
+  /**
+   * The owner of the last event, so that invariants need to check only one node after each event. Null before the
+   * first.
+   */
   readonly lastIncarnation: Incarnation | null
   post(delayUs: number, incarnation: Incarnation, run: () => void, lane?: string): Timer
   endOfTurn(incarnation: Incarnation, run: () => void): void
-  /** Adds something that happened to the digest. Two runs have the same digest if the same things happened in the same order. */
+  /**
+   * Adds something that happened to the digest. Two runs have the same digest if the same things happened in the same
+   * order.
+   */
   note(what: string, value?: number | Uint8Array): void
   readonly digest: string
   newIncarnation(name: string): Incarnation
@@ -52,7 +61,10 @@ export interface NetworkFaults {
   readonly deliverAfterBreakPercent: number
 }
 
-/** Hosts by name, and links between them that can be partitioned. Byte streams are split into chunks at random positions. */
+/**
+ * Hosts by name, and links between them that can be partitioned. Byte streams are split into chunks at random
+ * positions.
+ */
 export interface Network {
   faults: NetworkFaults
   peers(host: string, incarnation: Incarnation): Peers
@@ -107,7 +119,10 @@ export interface DiskSpeed {
 export interface FaultBudget {
   /** Whether this node's disk may lose synced data: by bit rot, a misdirected write or a wipe. */
   mayDamage(node: number): boolean
-  /** Whether calls of this node's disk may fail. After a failed write or sync the node takes the directory out of service, or stops. */
+  /**
+   * Whether calls of this node's disk may fail. After a failed write or sync the node takes the directory out of
+   * service, or stops.
+   */
   mayFail(node: number): boolean
   /** Records that a node's disk was damaged. The node counts as having lost its data until `recovered` is called. */
   damaged(node: number): void
@@ -182,8 +197,9 @@ export interface SimStorage {
   /** Replaces the disk with an empty disk. */
   wipe(): void
   /**
-   * Damages something durable: flips a bit, writes a sector to the wrong place, loses a file, or loses Raft's vote together with its log. Returns a
-   * description, or null if there is nothing to damage or the fault budget does not allow it.
+   * Damages something durable: flips a bit, writes a sector to the wrong place, loses a file, or loses Raft's vote
+   * together with its log. Returns a description, or null if there is nothing to damage or the fault budget does not
+   * allow it.
    */
   damage(kind: 'bit-rot' | 'misdirected-write' | 'lost-file' | 'lost-vote'): string | null
   /** Damages this file. Its node is then treated as damaged. Returns false if there is no such file. */
@@ -223,7 +239,10 @@ export interface SimStorage {
   /** Makes the next such call on a path containing `within` fail, as soon as the fault budget allows. */
   failNext(operation: 'read' | 'append' | 'sync' | 'open', code: IoErrorCode, within?: string): void
   faults: DiskFaults
-  /** Reads a file as processes see it, without delay or faults. Returns the number of bytes, or -1 if there is no such file. */
+  /**
+   * Reads a file as processes see it, without delay or faults. Returns the number of bytes, or -1 if there is no such
+   * file.
+   */
   peek(path: string, at: number, into: Uint8Array): number
   /** Lists a directory's subdirectories as processes see them, except those with foreign files. */
   directories(path: string): readonly string[]

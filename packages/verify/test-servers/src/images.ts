@@ -10,7 +10,10 @@ export interface Image {
   readonly command?: readonly string[]
   readonly environment: Readonly<Record<string, string>>
   readonly files?: readonly { readonly source: string; readonly target: string }[]
-  /** A shell command that succeeds once clients are served. It must use TCP: while a database initializes, it listens on a Unix socket. */
+  /**
+   * A shell command that succeeds once clients are served. It must use TCP: while a database initializes, it listens on
+   * a Unix socket.
+   */
   readonly probe: string
   /** Returns the connection settings other than `HOST` and `PORT`. */
   readonly settings: (address: string) => Readonly<Record<string, string>>

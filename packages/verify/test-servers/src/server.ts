@@ -10,7 +10,10 @@ function chooseStart(): typeof startScripted | null {
 
 const start = chooseStart()
 
-/** False until `npm run setup -- servers` has installed the servers or pulled their images. Tests that need servers are skipped then. */
+/**
+ * False until `npm run setup -- servers` has installed the servers or pulled their images. Tests that need servers are
+ * skipped then.
+ */
 export const HAS_SERVERS = start !== null
 
 /** Why tests are skipped where `HAS_SERVERS` is false, and what to do about it. */

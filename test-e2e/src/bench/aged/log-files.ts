@@ -1,4 +1,5 @@
-// Writes the files of a log in the formats of the released versions. It uses no code of `storage`, whose formats may change.
+// Writes the files of a log in the formats of the released versions. It uses no code of `storage`, whose formats may
+// change.
 import { appendFileSync, utimesSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { crc32c, lastOffset, leaderEpoch, maxTimestamp, writeInt64 } from '@millrace/records'

@@ -1,5 +1,5 @@
-// Starts a node on a log directory that is two years old, uses all of its data, and prints start times, bytes read, stalls and memory.
-// Takes ten minutes and 4 GB of disk.
+// Starts a node on a log directory that is two years old, uses all of its data, and prints start times, bytes read,
+// stalls and memory. Takes ten minutes and 4 GB of disk.
 import { join } from 'node:path'
 import { bundledMain } from '../../../../packages/cli/test/bundle.ts'
 import type { ProcessCluster } from '../../harness/cluster/process-cluster.ts'

@@ -1,5 +1,5 @@
-// Measures what restore points cost: the latency of writes and transactions with and without them, the requests to the bucket, and the time of a restore.
-// Takes several minutes for each part, and needs the S3 server.
+// Measures what restore points cost: the latency of writes and transactions with and without them, the requests to the
+// bucket, and the time of a restore. Takes several minutes for each part, and needs the S3 server.
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Client } from '@millrace/client'
 import { TieredCluster } from '../../harness/cluster/tiered-cluster.ts'

@@ -16,7 +16,10 @@ export interface RestoreTime {
   readonly takeoverSeconds: number
 }
 
-/** Fills an untiered topic with incompressible records, backs it up, wipes all nodes, restores them, and compares every record. */
+/**
+ * Fills an untiered topic with incompressible records, backs it up, wipes all nodes, restores them, and compares every
+ * record.
+ */
 export async function measureRestore(
   { bucket, cluster, client }: TieredCluster,
   bytes: number,

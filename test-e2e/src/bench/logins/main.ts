@@ -1,5 +1,5 @@
-// Makes a client fail authentication many times a second, and measures the latency of other clients, and the memory and log volume of the node.
-// Takes a minute. Needs Linux.
+// Makes a client fail authentication many times a second, and measures the latency of other clients, and the memory and
+// log volume of the node. Takes a minute. Needs Linux.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { connect as connectTcp, type Socket } from 'node:net'

@@ -1,5 +1,5 @@
-// Measures three nodes with many partitions: the creation of topics, CPU and memory without clients, and the start after SIGKILL.
-// Takes some minutes. Needs Linux.
+// Measures three nodes with many partitions: the creation of topics, CPU and memory without clients, and the start
+// after SIGKILL. Takes some minutes. Needs Linux.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type Client, createClient } from '@millrace/client'
 import { waitFor } from '../../harness/cluster/cluster-view.ts'

@@ -8,7 +8,9 @@ const PARTITIONS = 3
 const CLIENTS = 10
 const TIMEOUT_MS = 30_000
 
-/** Clients that each create a topic, delete it and create it again, one request at a time, until all topics are done. */
+/**
+ * Clients that each create a topic, delete it and create it again, one request at a time, until all topics are done.
+ */
 export class AdminLoad {
   longestUs = 0
   readonly errors: string[] = []

@@ -4,7 +4,10 @@ import type { AlterPartitionItem } from '@millrace/rpc'
 
 type Name = Pick<PartitionImage, 'topicId' | 'partition'>
 
-/** The partitions whose leaders have to add a follower to the ISR. The logs are empty, so a follower is in sync as soon as it is unfenced. */
+/**
+ * The partitions whose leaders have to add a follower to the ISR. The logs are empty, so a follower is in sync as soon
+ * as it is unfenced.
+ */
 export class IsrExpansions {
   readonly #image: ClusterImage
   /** The partitions with a pending ISR expansion, by leader and topic. */

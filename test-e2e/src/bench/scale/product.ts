@@ -1,4 +1,5 @@
-// The production classes under measurement. They are loaded by path, so that those of another commit can take their place.
+// The production classes under measurement. They are loaded by path, so that those of another commit can take their
+// place.
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type * as Metadata from '@millrace/metadata'

@@ -1,5 +1,5 @@
-// The one metadata image that all stub brokers share. A broker's production code applies each entry to it once, and every stub is charged
-// the CPU time that this took.
+// The one metadata image that all stub brokers share. A broker's production code applies each entry to it once, and
+// every stub is charged the CPU time that this took.
 import { LIMITS, type Uuid } from '@millrace/base'
 import type { FollowedImage, ImageChanges, PartitionImage } from '@millrace/metadata'
 import type { Product } from './product.ts'
@@ -38,7 +38,10 @@ export class SharedImage {
   readonly #membership: Membership
   readonly #turns: (() => void)[] = []
   readonly #applied: { readonly index: number; readonly changes: ImageChanges }[] = []
-  /** The leader of each partition, by topic, and how many partitions each broker leads; -1 counts those without a leader. */
+  /**
+   * The leader of each partition, by topic, and how many partitions each broker leads; -1 counts those without a
+   * leader.
+   */
   readonly #leaders = new Map<Uuid, number[]>()
   readonly leaderships = new Map<number, number>()
 

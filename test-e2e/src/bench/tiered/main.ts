@@ -1,5 +1,5 @@
-// Writes far more than the brokers keep, and replays it from an S3 server with three clients. Compares the records, and measures speed, latency and requests.
-// Takes about six minutes, and needs kcat, Apache Kafka's jars and the S3 server.
+// Writes far more than the brokers keep, and replays it from an S3 server with three clients. Compares the records, and
+// measures speed, latency and requests. Takes about six minutes, and needs kcat, Apache Kafka's jars and the S3 server.
 import { sizeIn, sizeText } from '@millrace/base'
 import { hasKafka } from '../../harness/cluster/clients/kafka-tools.ts'
 import { hasKcat } from '../../harness/cluster/clients/writers.ts'

@@ -38,7 +38,9 @@ export function kafkaLibs(version: string): string {
   return stdout.trim()
 }
 
-/** Compiles the Java files of this directory if they have changed, and returns a class path with them and Kafka's jars. */
+/**
+ * Compiles the Java files of this directory if they have changed, and returns a class path with them and Kafka's jars.
+ */
 export async function classPath(libs: string): Promise<string> {
   const hash = createHash('sha256').update(libs)
   for (const source of SOURCES) hash.update(readFileSync(source))

@@ -73,7 +73,9 @@ export function roundsOf(variant: Variant, load: Load, plan: Plan): number {
   return isFirst(variant, plan) ? rounds : Math.min(rounds, plan.sideRounds)
 }
 
-/** A plan for each deployment. The ramp runs in the first. Leaders are killed in the last, because that ends a warm JVM. */
+/**
+ * A plan for each deployment. The ramp runs in the first. Leaders are killed in the last, because that ends a warm JVM.
+ */
 export function splitByDeployment(plan: Omit<Plan, 'deployment'>, deployments: readonly Deployment[]): readonly Plan[] {
   return deployments.map((deployment, at) => ({
     ...plan,

@@ -22,7 +22,10 @@ const FAILURE_CHARACTERS = 160
 
 type Row = readonly string[]
 
-/** Multiples of Kafka's figures, the figures themselves, the ramp, the counts, memory, start and failover. A table without rows is left out. */
+/**
+ * Multiples of Kafka's figures, the figures themselves, the ramp, the counts, memory, start and failover. A table
+ * without rows is left out.
+ */
 export function tables(all: readonly Result[]): string {
   return byCluster(all)
     .flatMap(([size, results]) => [ratios, times, distance, ramp, counts, others].map((table) => table(size, results)))

@@ -102,7 +102,10 @@ export function deviceBytes(directory: string): number | null {
   return existsSync(file) ? Number(textOf(file).trim().split(/\s+/)[6]) * SECTOR_BYTES : null
 }
 
-/** Counts the system calls of all threads of the nodes during `work`. The count is null without `perf` or permission to use its tracepoints. */
+/**
+ * Counts the system calls of all threads of the nodes during `work`. The count is null without `perf` or permission to
+ * use its tracepoints.
+ */
 export async function withSystemCalls<T>(
   nodes: readonly NodeProcess[],
   work: () => Promise<T>,

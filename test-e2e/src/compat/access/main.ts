@@ -1,5 +1,5 @@
-// Compares authorization in Millrace and in Apache Kafka with its StandardAuthorizer: every API under every set of ACLs.
-// Takes some minutes. Needs Linux, Java and KAFKA_LIBS.
+// Compares authorization in Millrace and in Apache Kafka with its StandardAuthorizer: every API under every set of
+// ACLs. Takes some minutes. Needs Linux, Java and KAFKA_LIBS.
 import { writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { type Answers, answersOf, PROPERTIES, report } from '../../../../packages/node/testing/test/access/matrix.ts'

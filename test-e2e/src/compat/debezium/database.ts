@@ -3,7 +3,10 @@ import { join } from 'node:path'
 import { startServer, type TestServer } from '@millrace/test-servers'
 import { connect, type DatabaseName } from '../../harness/databases/connection.ts'
 
-/** The statements of a script: those before the connector starts, those while it streams, and those that trigger an incremental snapshot. */
+/**
+ * The statements of a script: those before the connector starts, those while it streams, and those that trigger an
+ * incremental snapshot.
+ */
 export interface Script {
   readonly before: readonly string[]
   /** The statements to run while streaming, in steps. The connectors catch up after each step. */

@@ -31,7 +31,9 @@ type Found = (path: string, debezium: unknown, millrace: unknown) => void
 
 /** Fields that differ in every run: timestamps and the run ID. */
 const TIMES = /^value\.payload\.(source\.)?ts_(ms|us|ns)$|^headers\.__debezium\.context\.runId\./
-/** Positions in the log of the database. They differ between runs, and between snapshots that begin at different times. */
+/**
+ * Positions in the log of the database. They differ between runs, and between snapshots that begin at different times.
+ */
 const POSITIONS = /^value\.payload\.(source\.(lsn|txId|xmin|sequence|file|pos|gtid|thread)|transaction\.id)$/
 /** Fields that hold the time at which the script ran. */
 const TIMES_OF_RUN = /^value\.payload\.(before|after)\.stamp_now$/

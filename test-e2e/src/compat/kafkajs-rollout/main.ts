@@ -1,6 +1,6 @@
-// Replaces the kafkajs processes of a group one by one with @millrace/kafkajs, and rolls back, while records are written. Kills a broker in each
-// direction, and checks that nothing is lost and that each library has led the mixed group.
-// Takes two minutes.
+// Replaces the kafkajs processes of a group one by one with @millrace/kafkajs, and rolls back, while records are
+// written. Kills a broker in each direction, and checks that nothing is lost and that each library has led the mixed
+// group. Takes two minutes.
 import { GroupScenario, outcomeLines } from '../../harness/cluster/members/group-scenario.ts'
 import type { MemberClient } from '../../harness/cluster/members/member.ts'
 import { apacheKafka, MILLRACE } from '../../harness/cluster/node-program.ts'

@@ -1,6 +1,5 @@
-// Runs the same service, which writes an invoice for each order, with three clients. Kills the service and a broker, and compares the invoices with
-// the orders.
-// Takes some minutes.
+// Runs the same service, which writes an invoice for each order, with three clients. Kills the service and a broker,
+// and compares the invoices with the orders. Takes some minutes.
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'

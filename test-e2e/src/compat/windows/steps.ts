@@ -1,4 +1,5 @@
-// Runs on Windows, in a project that has installed the package: `node steps.js PORT [STEP...]`. It prints a line for each step, and exits at the first failure.
+// Runs on Windows, in a project that has installed the package: `node steps.js PORT [STEP...]`. It prints a line for
+// each step, and exits at the first failure.
 import assert from 'node:assert/strict'
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'

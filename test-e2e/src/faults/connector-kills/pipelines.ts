@@ -110,7 +110,9 @@ export class Pipelines {
     this.ending = null
   }
 
-  /** Ends the changes, waits until the topics, files and copies have all of them, compares them, and removes everything. */
+  /**
+   * Ends the changes, waits until the topics, files and copies have all of them, compares them, and removes everything.
+   */
   async finish(): Promise<Outcome> {
     await this.stop()
     const outcomes = await Promise.all(this.all.map((pipeline) => this.compare(pipeline)))

@@ -1,5 +1,5 @@
-// Kills the leader's process several times while a client writes. Reports lost records and the time without acknowledgements.
-// Takes some minutes. Needs kcat for the second half.
+// Kills the leader's process several times while a client writes. Reports lost records and the time without
+// acknowledgements. Takes some minutes. Needs kcat for the second half.
 import { availableParallelism, loadavg } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
@@ -26,8 +26,9 @@ type ClientName = 'kafkajs' | 'librdkafka'
 const CLIENTS: readonly ClientName[] = ['kafkajs', 'librdkafka']
 
 /**
- * The time between the restart of a node and the next kill. librdkafka waits up to ten seconds (`reconnect.backoff.max.ms`) before it reconnects to
- * an unreachable broker, and the next leader is often the node that was killed last. An earlier kill would measure this delay.
+ * The time between the restart of a node and the next kill. librdkafka waits up to ten seconds
+ * (`reconnect.backoff.max.ms`) before it reconnects to an unreachable broker, and the next leader is often the node
+ * that was killed last. An earlier kill would measure this delay.
  */
 const REST_MS: Readonly<Record<ClientName, number>> = { kafkajs: 0, librdkafka: 10_000 }
 const NO_KCAT = 'librdkafka is tested with kcat, which is not installed (apt install kcat, brew install kcat)'

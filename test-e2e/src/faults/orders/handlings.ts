@@ -1,7 +1,10 @@
-// The orders that a worker has handled, written to a file before the client can commit them, so that a kill does not lose them.
+// The orders that a worker has handled, written to a file before the client can commit them, so that a kill does not
+// lose them.
 import { existsSync, openSync, readFileSync, writeSync } from 'node:fs'
 
-/** An order of the test. The orders of a customer have the numbers 0, 1, 2, …; the customer is the key of the record. */
+/**
+ * An order of the test. The orders of a customer have the numbers 0, 1, 2, …; the customer is the key of the record.
+ */
 export interface Order {
   readonly customer: string
   readonly number: number

@@ -1,5 +1,5 @@
-// A group handles orders while its workers and the brokers are killed. Checks whether each order was handled, in order, and before its commit.
-// Takes ten minutes.
+// A group handles orders while its workers and the brokers are killed. Checks whether each order was handled, in order,
+// and before its commit. Takes ten minutes.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { describeFault, planFaults } from '../../harness/cluster/fault-plan.ts'
 import { ORDER_CLIENTS } from './order-clients.ts'

@@ -1,4 +1,5 @@
-// How a worker handles orders with each client. kafkajs and @platformatic/kafka are used as their manuals recommend for work that must not be lost.
+// How a worker handles orders with each client. kafkajs and @platformatic/kafka are used as their manuals recommend for
+// work that must not be lost.
 import type { Order } from './handlings.ts'
 
 export const ORDER_CLIENTS = ['millrace', 'kafkajs', 'platformatic'] as const
@@ -21,7 +22,10 @@ export interface OrderCallbacks {
   handle(position: { readonly partition: number; readonly offset: number }, order: Order): Promise<void>
 }
 
-/** Reads orders until the process ends. Rejects when the client gives up. Loads only its own client, so that a worker starts quickly. */
+/**
+ * Reads orders until the process ends. Rejects when the client gives up. Loads only its own client, so that a worker
+ * starts quickly.
+ */
 type Consume = (options: WorkerOptions, ends: OrderCallbacks) => Promise<void>
 
 /** The number of records that a worker handles concurrently. */
@@ -59,7 +63,10 @@ const consumeByKafkaJs: Consume = async ({ bootstrap, group, topic, sessionMs },
   await crashed
 }
 
-/** Commits each order by itself, because automatic commits may include orders that are still in the buffer of the stream. */
+/**
+ * Commits each order by itself, because automatic commits may include orders that are still in the buffer of the
+ * stream.
+ */
 const consumeByPlatformatic: Consume = async ({ bootstrap, group, topic }, ends) => {
   const { Consumer, jsonDeserializer, stringDeserializer } = await import('@platformatic/kafka')
   const consumer = new Consumer({

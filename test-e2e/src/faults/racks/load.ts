@@ -40,7 +40,10 @@ export class Load {
     return this.sent >= this.partitions.length
   }
 
-  /** Waits for the records that were sent so far, and returns the longest wait for an acknowledgment since the previous call. */
+  /**
+   * Waits for the records that were sent so far, and returns the longest wait for an acknowledgment since the previous
+   * call.
+   */
   async slowest(): Promise<number> {
     await Promise.all(this.pending)
     const { slowestMs } = this

@@ -32,7 +32,10 @@ interface Done {
   readonly what: string
 }
 
-/** Kills, stops and adds members until the time is over. The group always has at least half of its initial members, and at most two more. */
+/**
+ * Kills, stops and adds members until the time is over. The group always has at least half of its initial members, and
+ * at most two more.
+ */
 async function disturb(scenario: GroupScenario, seconds: number): Promise<Done[]> {
   const chance = seededRandom(Number(values.seed))
   const wanted = Number(values.members)

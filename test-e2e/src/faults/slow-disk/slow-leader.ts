@@ -34,7 +34,9 @@ export interface Observation {
 
 export const whyNoSlowDisk = (): string | null => whyNoDisk() ?? whyNoThrottle()
 
-/** Three nodes, a producer, and a partition whose leader has a disk of its own. Its metadata log is on this disk, too. */
+/**
+ * Three nodes, a producer, and a partition whose leader has a disk of its own. Its metadata log is on this disk, too.
+ */
 export class SlowLeader {
   private readonly cluster: ProcessCluster
   private readonly disk: MountedDisk
@@ -105,7 +107,10 @@ export class SlowLeader {
     }
   }
 
-  /** Stops the producer when all replicas are in sync, and returns how many records were acknowledged, and those that cannot be read. */
+  /**
+   * Stops the producer when all replicas are in sync, and returns how many records were acknowledged, and those that
+   * cannot be read.
+   */
   async check(): Promise<{ readonly acknowledged: number; readonly lost: readonly string[] }> {
     const { acknowledged, prefix } = this.writer
     await this.view.inSync(TOPIC, 3, TIMEOUT_MS)

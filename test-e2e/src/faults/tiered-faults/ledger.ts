@@ -26,7 +26,10 @@ export class Ledger {
     this.retentionBytes = retentionBytes
   }
 
-  /** Writes until it is stopped and has written `minBytes`. No fault lasts as long as the delivery timeout, so no write may fail. */
+  /**
+   * Writes until it is stopped and has written `minBytes`. No fault lasts as long as the delivery timeout, so no write
+   * may fail.
+   */
   async write(stop: AbortSignal, minBytes: number): Promise<void> {
     await using producer = this.client.producer()
     for (let first = 0; !stop.aborted || first * RECORD_BYTES < minBytes; first += RECORDS_PER_CALL) {

@@ -51,7 +51,10 @@ const CHECKS: readonly Check[] = [
   ['a group and a topic are deleted', deleteAll],
 ]
 
-/** Drives the pages and forms of a console for any Kafka cluster, with a topic of its own. Returns whether everything worked. */
+/**
+ * Drives the pages and forms of a console for any Kafka cluster, with a topic of its own. Returns whether everything
+ * worked.
+ */
 export async function useBesideKafka(bootstrap: readonly string[], say: (text: string) => void): Promise<boolean> {
   const directory = mkdtempSync(join(tmpdir(), 'millrace-console-'))
   const console = await ConsoleProcess.start(bootstrap, directory)

@@ -1,5 +1,6 @@
-// Drives the console's pages and forms: in a cluster with 10,000 topics, in a topic with a million records, and beside Apache Kafka.
-// Takes ten minutes for --size, some for --million and one for --kafka. Needs Linux; --kafka needs a cluster of Apache Kafka that runs.
+// Drives the console's pages and forms: in a cluster with 10,000 topics, in a topic with a million records, and beside
+// Apache Kafka. Takes ten minutes for --size, some for --million and one for --kafka. Needs Linux; --kafka needs a
+// cluster of Apache Kafka that runs.
 import { exitWith, program } from '../../harness/program.ts'
 import { useBesideKafka } from './kafka.ts'
 import { searchMillion } from './million.ts'

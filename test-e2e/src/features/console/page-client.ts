@@ -48,7 +48,10 @@ export class PageClient {
     return JSON.parse(text) as T
   }
 
-  /** Fills in the form of a page, presses its button, and returns the page that follows. Rejects if there is no such button, or if the change is rejected. */
+  /**
+   * Fills in the form of a page, presses its button, and returns the page that follows. Rejects if there is no such
+   * button, or if the change is rejected.
+   */
   async press(path: string, button: string, typed: Readonly<Record<string, string>> = {}): Promise<SeenPage> {
     const page = await this.open(path)
     const forms = page.html.match(/<form method="post"[^]*?<\/form>/g) ?? []

@@ -39,7 +39,10 @@ interface PageTimes {
   readonly slowestMs: number
 }
 
-/** Measures the pages of a console inside a node, and what the console costs this node. Returns whether each page was quick enough. */
+/**
+ * Measures the pages of a console inside a node, and what the console costs this node. Returns whether each page was
+ * quick enough.
+ */
 export async function measureSize(size: Size, say: (text: string) => void): Promise<boolean> {
   const cluster = await ProcessCluster.prepare(3)
   let isGood = false

@@ -1,5 +1,5 @@
-// Migrates topics and their groups from Apache Kafka to Millrace with the commands of the manual, while third-party clients write and read.
-// Takes some minutes. Needs Java, kcat and KAFKA_LIBS.
+// Migrates topics and their groups from Apache Kafka to Millrace with the commands of the manual, while third-party
+// clients write and read. Takes some minutes. Needs Java, kcat and KAFKA_LIBS.
 import { spawnSync } from 'node:child_process'
 import { hasKafka } from '../../harness/cluster/clients/kafka-tools.ts'
 import { apacheKafka } from '../../harness/cluster/node-program.ts'

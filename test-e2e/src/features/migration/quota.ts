@@ -4,7 +4,9 @@ import type { ProcessCluster } from '../../harness/cluster/process-cluster.ts'
 /** The client IDs with which the mirroring brokers and the CLI read the source. */
 const READERS = { copy: 'millrace-migration', verify: 'millrace-migrate' } as const
 
-/** Gives the migration a `consumer_byte_rate` at Apache Kafka, and lets its brokers log each fetch that they throttle. */
+/**
+ * Gives the migration a `consumer_byte_rate` at Apache Kafka, and lets its brokers log each fetch that they throttle.
+ */
 export async function setQuota({ admin }: Client, bytesPerSecond: number): Promise<void> {
   const quotas = { consumer_byte_rate: bytesPerSecond }
   await admin.quotas.alter(Object.values(READERS).map((clientId) => ({ entity: { clientId }, quotas })))

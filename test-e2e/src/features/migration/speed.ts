@@ -33,7 +33,10 @@ interface Copied extends Waits {
   readonly cpuSeconds: number
 }
 
-/** Copies a topic of Apache Kafka into Millrace, by Millrace itself with and without a throttle, and by MirrorMaker 2, while a producer writes to another topic. */
+/**
+ * Copies a topic of Apache Kafka into Millrace, by Millrace itself with and without a throttle, and by MirrorMaker 2,
+ * while a producer writes to another topic.
+ */
 export async function compareSpeed(
   { records, nodes }: { readonly records: number; readonly nodes: number },
   say: (text: string) => void,

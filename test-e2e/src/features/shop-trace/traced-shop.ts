@@ -1,4 +1,5 @@
-// Runs the unchanged services of the shop in this process, on a test cluster. It replaces only PostgreSQL and its connectors.
+// Runs the unchanged services of the shop in this process, on a test cluster. It replaces only PostgreSQL and its
+// connectors.
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

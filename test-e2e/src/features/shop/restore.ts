@@ -1,4 +1,5 @@
-// All nodes and their disks are lost under load, and the cluster is restored from its bucket, as docs/operate/backups.md says.
+// All nodes and their disks are lost under load, and the cluster is restored from its bucket, as
+// docs/operate/backups.md says.
 import { rmSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'
 import { isDeepStrictEqual } from 'node:util'

@@ -18,7 +18,10 @@ const FEW_ROWS = 100_000
 const FIRST_WRITTEN = 10
 const PLANTED = ['changed {"id":2} amount', 'missing {"id":1}', 'surplus {"id":-1}']
 
-/** Verifies a table under writes: as it is, with three planted differences, and after their repair. Throws if a result is wrong. */
+/**
+ * Verifies a table under writes: as it is, with three planted differences, and after their repair. Throws if a result
+ * is wrong.
+ */
 export async function verifyUnderWrites(fixture: Fixture, { rows, withSink, onStep }: ScenarioOptions): Promise<void> {
   const verified = async (step: string, args: readonly string[], code: number): Promise<Report['tables'][number]> => {
     const run = await fixture.verify([...args, '--json'])

@@ -1,4 +1,5 @@
-// Databases in versions that `@millrace/test-servers` does not have. micromamba installs them from conda-forge, once for each machine.
+// Databases in versions that `@millrace/test-servers` does not have. micromamba installs them from conda-forge, once
+// for each machine.
 import { type ChildProcess, execFile, execFileSync, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { chmodSync, closeSync, mkdirSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs'

@@ -51,7 +51,10 @@ function displayType({ type, protocolType }: GroupListing): string {
   return `${type.slice(0, 1).toUpperCase()}${type.slice(1)}`
 }
 
-/** Whether a group is a consumer group, a share group or a streams application. A group that only has committed offsets has an empty protocol type. */
+/**
+ * Whether a group is a consumer group, a share group or a streams application. A group that only has committed offsets
+ * has an empty protocol type.
+ */
 export function isConsumerGroup({ protocolType }: { readonly protocolType: string }): boolean {
   return ['consumer', 'share', 'streams', ''].includes(protocolType)
 }

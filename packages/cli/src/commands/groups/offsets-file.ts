@@ -14,7 +14,9 @@ interface TableRow {
 
 const COLUMNS = ['group', 'topic', 'partition', 'offset']
 
-/** Reads the offsets of this group from a file with lines `topic,partition,offset` or `group,topic,partition,offset`. */
+/**
+ * Reads the offsets of this group from a file with lines `topic,partition,offset` or `group,topic,partition,offset`.
+ */
 export function readOffsets(file: string, groupId: string): readonly NewOffset[] {
   const rows = applyHeader(readRows(file))
   const hasGroups = rows[0]?.cells.length !== 3

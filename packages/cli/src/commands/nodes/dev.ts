@@ -15,7 +15,10 @@ import { signalExitCode, onShutdownSignal } from '../../signals.ts'
 import { WaitingLine } from '../../waiting-line.ts'
 import type { DevWorker } from '../connectors/connect-dev.ts'
 
-/** Runs a development cluster: one node in this process, or several nodes as processes. It is ready when its topics can be read. */
+/**
+ * Runs a development cluster: one node in this process, or several nodes as processes. It is ready when its topics can
+ * be read.
+ */
 export async function dev(options: DevOptions): Promise<void> {
   check(options)
   const file =

@@ -94,7 +94,10 @@ function showOpen(found: readonly PartitionTransaction[], { json }: ClusterOptio
     )
 }
 
-/** Fences the producers of transactional ids, or aborts the hanging transactions in partitions. Other transactions are not affected. */
+/**
+ * Fences the producers of transactional ids, or aborts the hanging transactions in partitions. Other transactions are
+ * not affected.
+ */
 export async function abortTransactions(ids: readonly string[], options: ChoiceOptions): Promise<void> {
   checkChoice(ids, options)
   await withClient(options, ({ admin }) =>

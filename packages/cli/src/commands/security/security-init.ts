@@ -236,7 +236,10 @@ interface ExistingSetup {
   readonly extras: Extras
 }
 
-/** The administrator and nodes that the directory was initialized for, if any. Their files may have been edited or removed. */
+/**
+ * The administrator and nodes that the directory was initialized for, if any. Their files may have been edited or
+ * removed.
+ */
 function readExistingSetup(path: string): ExistingSetup | null {
   if (!existsSync(path)) return null
   const admin = readSettings(join(path, ADMIN))

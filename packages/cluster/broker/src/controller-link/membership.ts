@@ -35,8 +35,8 @@ import { TierRequests } from './tier-requests.ts'
 const STOPPING_HEARTBEAT_MS = 100
 
 /**
- * This broker as a member of the cluster: its registration, its copy of the metadata, and its requests to the controller. The broker
- * serves clients only while the metadata contains its current registration.
+ * This broker as a member of the cluster: its registration, its copy of the metadata, and its requests to the
+ * controller. The broker serves clients only while the metadata contains its current registration.
  */
 export class Membership implements ControllerSessionHandler, ControllerLink {
   readonly image: FollowedImage = createImage()

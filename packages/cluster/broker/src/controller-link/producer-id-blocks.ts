@@ -19,7 +19,10 @@ export function randomProducerId(random: Random): number {
   return MIRRORED_PRODUCER_ID_BASE - 1 - ((random.uint32() >>> 14) * 2 ** 32 + random.uint32())
 }
 
-/** The producer ids that this broker assigns to clients. It requests another block from the controller when a client needs an id and few are left. */
+/**
+ * The producer ids that this broker assigns to clients. It requests another block from the controller when a client
+ * needs an id and few are left.
+ */
 export class ProducerIdBlocks {
   private readonly controller: BlockSource
   private readonly first: () => number
@@ -34,7 +37,10 @@ export class ProducerIdBlocks {
     this.overrideId = overrideId
   }
 
-  /** Handles InitProducerId without a transactional id. Until the first block arrives clients get a retriable error, and each of their retries requests a block. */
+  /**
+   * Handles InitProducerId without a transactional id. Until the first block arrives clients get a retriable error, and
+   * each of their retries requests a block.
+   */
   init(identity: ProducerIdentity): InitProducerIdResult {
     const result = initIdempotentProducer(identity, { take: () => this.overrideId() ?? this.ids.take(this.first()) })
     if (this.ids.needsBlock) this.requestBlock()

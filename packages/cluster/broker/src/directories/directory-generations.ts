@@ -101,7 +101,10 @@ export class DirectoryGenerations {
     if (due && this.deps.appended() !== this.appendsAtAdvance) this.advance()
   }
 
-  /** Advances the generations for the last time. `done` is called when they are on disk, so that the next heartbeat has them. */
+  /**
+   * Advances the generations for the last time. `done` is called when they are on disk, so that the next heartbeat has
+   * them.
+   */
   end(done: () => void): void {
     this.running = false
     this.timer?.cancel()

@@ -36,7 +36,10 @@ export class DiskMoves implements LogDirMoves {
   private readonly moveDeps: ReplicaMoveDeps
   private readonly balancer: DiskBalancer
   private readonly running = new Map<ReplicaSlot, ReplicaMove>()
-  /** Replicas outside their assigned directory: an operator has moved the log, or it remains from an earlier assignment to this broker. */
+  /**
+   * Replicas outside their assigned directory: an operator has moved the log, or it remains from an earlier assignment
+   * to this broker.
+   */
   private readonly corrections = new Set<ReplicaSlot>()
   private readonly retryAtUs = new WeakMap<RequestedMove, number>()
   private readonly absentSinceUs = new WeakMap<RequestedMove, number>()

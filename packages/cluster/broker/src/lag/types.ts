@@ -42,7 +42,10 @@ export interface ShareOffsets {
 export interface PartitionLag {
   readonly topic: string
   readonly partition: number
-  /** The last committed offset, and the time of the commit in milliseconds since 1970. For a share group: the start offset, and when progress was last seen. */
+  /**
+   * The last committed offset, and the time of the commit in milliseconds since 1970. For a share group: the start
+   * offset, and when progress was last seen.
+   */
   readonly offset: number
   readonly commitMs: number
   readonly logStart: number | null

@@ -9,7 +9,10 @@ interface WatchedTopic {
   readonly windows: Map<number, LagWindow>
 }
 
-/** What is known about a group that this broker coordinates: its latest commits by partition, and the number of its rebalances. */
+/**
+ * What is known about a group that this broker coordinates: its latest commits by partition, and the number of its
+ * rebalances.
+ */
 export class WatchedGroup {
   readonly sinceMs: number
   readonly rebalances = new RebalanceCounter()

@@ -26,7 +26,10 @@ export type NodeConnector = Pick<ByteStreams, 'connect'>
  * registry. Those clients need no listener address or credentials, because inter-node connections are already secured.
  */
 export class NodeStreams implements ByteStreams {
-  /** Accepts the connections that nodes open on behalf of users. The certificate of such a connection carries the user's name. */
+  /**
+   * Accepts the connections that nodes open on behalf of users. The certificate of such a connection carries the user's
+   * name.
+   */
   readonly userListener: NodeStreamListener
   /** Connects to the HTTP endpoints of nodes, even if they have no `http.listener`. */
   readonly http: NodeConnector

@@ -23,8 +23,9 @@ export interface CheckedBatches {
 }
 
 /**
- * Checks batches from a leader before they are written: they must be complete, match their CRC, continue the log without a gap, and have
- * leader epochs that neither go down nor exceed that of the session. If one batch fails, nothing of the message is written.
+ * Checks batches from a leader before they are written: they must be complete, match their CRC, continue the log
+ * without a gap, and have leader epochs that neither go down nor exceed that of the session. If one batch fails,
+ * nothing of the message is written.
  */
 export function checkReplicatedBatches(parts: readonly Uint8Array[], expected: ExpectedBatches): CheckedBatches {
   const { maxEpoch, empty } = expected

@@ -49,7 +49,10 @@ interface StagedAppend {
   isDelayed: boolean
 }
 
-/** The batches that a replica gets from its leader: checked on arrival, and written at the end of the turn with one write. */
+/**
+ * The batches that a replica gets from its leader: checked on arrival, and written at the end of the turn with one
+ * write.
+ */
 export class FollowerAppends {
   private readonly replica: FollowerReplica
   private readonly deps: FollowerAppendsDeps

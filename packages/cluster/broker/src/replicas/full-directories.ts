@@ -5,7 +5,10 @@ import type { LogDirectory } from '../directories/log-directory.ts'
 import type { BrokerReplica } from './replica.ts'
 import type { ReplicaSlots } from './replica-slots.ts'
 
-/** The controller considers a directory full until it has accepted records for this long, so that leadership does not flap. */
+/**
+ * The controller considers a directory full until it has accepted records for this long, so that leadership does not
+ * flap.
+ */
 const PROBATION_US = 10_000_000
 /**
  * The probation doubles, up to this limit, if a disk stalls again within this time of recovering. Some disks stall only

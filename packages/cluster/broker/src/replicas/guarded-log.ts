@@ -59,7 +59,10 @@ export class GuardedLog {
     return this.log.truncating && this.log.durableEnd < end
   }
 
-  /** Ensures that records below `end` survive a crash of the process, unless `mayLose` is true. Returns false if that failed. */
+  /**
+   * Ensures that records below `end` survive a crash of the process, unless `mayLose` is true. Returns false if that
+   * failed.
+   */
   preserve(end: number): boolean {
     return this.log.durableEnd >= end || this.write(() => this.log.writeBuffered())
   }

@@ -41,7 +41,10 @@ export class LogStartWaiters {
   }
 }
 
-/** The smallest durable log start in the ISR of this leader. A follower that has not acknowledged its log start counts as 0. */
+/**
+ * The smallest durable log start in the ISR of this leader. A follower that has not acknowledged its log start counts
+ * as 0.
+ */
 export function computeLowWatermark({ machine, log }: ReplicaState, brokerId: number): number {
   let low = Math.min(log.logStart, log.formerStart ?? Infinity)
   for (const member of machine.isr) {

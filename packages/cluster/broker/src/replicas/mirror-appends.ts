@@ -14,7 +14,10 @@ interface MirrorAppendsDeps {
   readonly counters: BrokerCounters
 }
 
-/** The batches that a leader mirrors from a topic of another cluster, or loads from a restore point. They keep their offsets, and are replicated like all others. */
+/**
+ * The batches that a leader mirrors from a topic of another cluster, or loads from a restore point. They keep their
+ * offsets, and are replicated like all others.
+ */
 export class MirrorAppends implements CopiedLog, LoadedLog {
   private readonly replica: LeaderReplica
   private readonly deps: MirrorAppendsDeps

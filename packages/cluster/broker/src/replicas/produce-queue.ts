@@ -273,8 +273,8 @@ interface AppendResponse extends Appended {
 }
 
 /**
- * The responses to appends. They are delivered at the end of the turn, after the batches were sent to the followers, and in the order in which
- * they were added.
+ * The responses to appends. They are delivered at the end of the turn, after the batches were sent to the followers,
+ * and in the order in which they were added.
  */
 export class AppendResponses {
   private pending: AppendResponse[] = []

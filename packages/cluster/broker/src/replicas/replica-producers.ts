@@ -161,7 +161,10 @@ export class ReplicaProducers implements BatchObserver, LargeState {
     return this.states.expireInSteps(nowMs, expirationMs, this.first)
   }
 
-  /** The offset of a producer's last batch. Compaction keeps that batch, so that the producer's state can be restored from the log. */
+  /**
+   * The offset of a producer's last batch. Compaction keeps that batch, so that the producer's state can be restored
+   * from the log.
+   */
   lastBatchOf(producerId: number): number | null {
     return this.states.lastOffset(producerId)
   }
@@ -266,7 +269,10 @@ export class ReplicaProducers implements BatchObserver, LargeState {
   }
 }
 
-/** Transactions that ended above the last known high watermark. A truncation may remove their markers, and then they are open again. */
+/**
+ * Transactions that ended above the last known high watermark. A truncation may remove their markers, and then they are
+ * open again.
+ */
 class UnreplicatedTransactions {
   private readonly ended = new CompletedTransactions()
   private lowest = Infinity

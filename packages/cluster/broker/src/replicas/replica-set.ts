@@ -24,8 +24,8 @@ interface ReplicaSetDeps {
 /** A replica whose log could not be truncated is created again after this time. */
 const RESTART_US = 1_000_000
 /**
- * After an unclean election a damaged log is kept for this time before it is replaced. The new leader may turn out to be damaged too, and
- * then this log may still be needed.
+ * After an unclean election a damaged log is kept for this time before it is replaced. The new leader may turn out to
+ * be damaged too, and then this log may still be needed.
  */
 const KEPT_AFTER_UNCLEAN_ELECTION_US = 2_000_000
 
@@ -133,7 +133,8 @@ export class ReplicaSet implements ReplicaOwner {
       return
     }
     if (slot === undefined) return this.add(image)
-    // The controller has assigned another directory in place of an offline one: the replica starts with an empty log there.
+    // The controller has assigned another directory in place of an offline one: the replica starts with an empty log
+    // there.
     const isMoved = assignedDirectory(slot.image, this.nodeId) !== assignedDirectory(image, this.nodeId)
     if (slot.phase === 'offline' && isMoved && slot.move === null) return this.add(image)
     // Advance the directory generations when the ISR shrinks. Fewer replicas now hold new records, so a restored copy
@@ -402,8 +403,8 @@ export class ReplicaSet implements ReplicaOwner {
   }
 
   /**
-   * Replaces the log with an empty one, once the replica is in neither ISR nor ELR and the partition has a leader to copy from. A replica
-   * that never had a log may be that leader itself.
+   * Replaces the log with an empty one, once the replica is in neither ISR nor ELR and the partition has a leader to
+   * copy from. A replica that never had a log may be that leader itself.
    */
   private tryReplace(slot: ReplicaSlot): void {
     const { leader } = slot.image

@@ -109,8 +109,8 @@ export interface ReplicaInit {
 }
 
 /**
- * One replica on this broker: its log, its state machine, and the clients that wait for it. The state machine decides; the replica applies its
- * decisions in this order: truncate the log, change the ISR, send, respond.
+ * One replica on this broker: its log, its state machine, and the clients that wait for it. The state machine decides;
+ * the replica applies its decisions in this order: truncate the log, change the ISR, send, respond.
  */
 export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, LogEvents, GuardedLogOwner {
   readonly topicId: Uuid
@@ -421,7 +421,10 @@ export class BrokerReplica implements Replica, LeaderReplica, FollowerReplica, L
     this.step({ kind: 'logStart', offset: this.log.logStart })
   }
 
-  /** Expires producers that have written nothing for `expirationMs`. Returns true if there are so many that it must be called again. */
+  /**
+   * Expires producers that have written nothing for `expirationMs`. Returns true if there are so many that it must be
+   * called again.
+   */
   expireProducers(nowMs: number, expirationMs: number): boolean {
     return this.endError === ErrorCode.NONE && this.producers.expireSome(nowMs, expirationMs)
   }

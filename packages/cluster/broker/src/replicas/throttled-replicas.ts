@@ -1,6 +1,8 @@
 import { parseList, type Properties } from '@millrace/settings'
 
-/** The replicas of a topic whose replication is throttled while they catch up: `*`, or pairs of partition and broker. */
+/**
+ * The replicas of a topic whose replication is throttled while they catch up: `*`, or pairs of partition and broker.
+ */
 export class ThrottledReplicas {
   /** The throttled brokers of each partition, or null for `*` (all replicas). */
   private readonly brokers: ReadonlyMap<number, ReadonlySet<number>> | null

@@ -131,5 +131,7 @@ function stricterLimit(limit: number, other: number): number {
   return limit < 0 || other < 0 ? Math.max(limit, other) : Math.min(limit, other)
 }
 
-/** A mirror topic has the same records as its source: it follows the source's log start, and is not compacted locally. */
+/**
+ * A mirror topic has the same records as its source: it follows the source's log start, and is not compacted locally.
+ */
 export const NO_CLEANUP = { retentionMs: -1, retentionBytes: -1, cleanupPolicy: ['delete'] } as const

@@ -17,7 +17,10 @@ export interface TransactionalAppendsDeps {
   readonly world: World
   readonly counters: BrokerCounters
   readonly responses: AppendResponses
-  /** Asks the coordinator whether a partition belongs to a transaction, and adds it if the client leaves that to the broker. */
+  /**
+   * Asks the coordinator whether a partition belongs to a transaction, and adds it if the client leaves that to the
+   * broker.
+   */
   readonly verifier: TransactionVerifier
 }
 

@@ -12,7 +12,10 @@ interface PartialBatch {
   bytes: number
 }
 
-/** Joins batches that arrive in pieces because they are too large for a frame. Each session has at most one incomplete batch. */
+/**
+ * Joins batches that arrive in pieces because they are too large for a frame. Each session has at most one incomplete
+ * batch.
+ */
 export class BatchAssembler {
   private readonly partial = new Map<number, PartialBatch>()
 

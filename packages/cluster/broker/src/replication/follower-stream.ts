@@ -58,8 +58,8 @@ interface FrameHolder {
 const MIN_HELD_SHARE = 1 / 16
 
 /**
- * The follower's side of the stream to one leader, for all partitions that it leads. Reconnects with backoff. The state machines of the partitions
- * learn when the stream opens or breaks, and start new sessions.
+ * The follower's side of the stream to one leader, for all partitions that it leads. Reconnects with backoff. The state
+ * machines of the partitions learn when the stream opens or breaks, and start new sessions.
  */
 export class FollowerStream {
   readonly leaderId: number
@@ -117,7 +117,10 @@ export class FollowerStream {
     this.timer?.cancel()
   }
 
-  /** Sends a message of a replica's state machine. Dropped if the stream is not open: the state machine starts a new session when it opens. */
+  /**
+   * Sends a message of a replica's state machine. Dropped if the stream is not open: the state machine starts a new
+   * session when it opens.
+   */
   message(replica: BrokerReplica, message: ToLeader): void {
     if (!this.isOpen) return
     if (message.kind === 'follow') this.follow(replica, message)

@@ -57,7 +57,10 @@ export class OutgoingFrame {
     this.bytes += bytes
   }
 
-  /** Encodes and removes all messages. Returns one frame, or more if a batch is too large for one; each frame is a list of byte arrays. */
+  /**
+   * Encodes and removes all messages. Returns one frame, or more if a batch is too large for one; each frame is a list
+   * of byte arrays.
+   */
   take(): Uint8Array[][] {
     const { refused, diverging, accepted, append } = this
     const progress = this.progress.size === 0 ? [] : [...this.progress.values()]

@@ -110,8 +110,8 @@ export class SendQueue {
   }
 
   /**
-   * Adds what may be sent now, until the frame is full. The batches are not copied out of the log's cache, so the frame must be sent before
-   * anything else is appended.
+   * Adds what may be sent now, until the frame is full. The batches are not copied out of the log's cache, so the frame
+   * must be sent before anything else is appended.
    */
   fill(frame: OutgoingFrame): void {
     if (this.skippedFrames++ >= MAX_SKIPPED_FRAMES) this.fillCatchUp(frame)

@@ -92,7 +92,10 @@ export interface ShareReader {
    * ascending order and must not overlap. After REQUEST_TIMED_OUT or NOT_LEADER_OR_FOLLOWER, the outcome is unknown.
    */
   acknowledge(acknowledgements: readonly Acknowledgement[], done: (error: ErrorCode) => void): void
-  /** Takes back records that `acquire` returned but that were never sent. This does not count as a delivery, unless the reader was closed before. */
+  /**
+   * Takes back records that `acquire` returned but that were never sent. This does not count as a delivery, unless the
+   * reader was closed before.
+   */
   giveBack(ranges: readonly AcquiredRange[]): void
   /** Releases the records that this member holds. */
   close(): void

@@ -10,7 +10,10 @@ export interface BucketCallCounts {
   bytes: number
 }
 
-/** The sealed segments that are not uploaded yet, in partitions that this broker leads. Topics with `remote.log.copy.disable` have none. */
+/**
+ * The sealed segments that are not uploaded yet, in partitions that this broker leads. Topics with
+ * `remote.log.copy.disable` have none.
+ */
 export interface UploadBacklog {
   readonly pendingBytes: number
   readonly pendingSegments: number

@@ -19,7 +19,10 @@ export interface UploadsDeps extends TierIoDeps {
   readonly clock: TrustedClock
 }
 
-/** Keeps a state machine for each tiered partition that this broker leads, and checks all tiered replicas after changes and at intervals. */
+/**
+ * Keeps a state machine for each tiered partition that this broker leads, and checks all tiered replicas after changes
+ * and at intervals.
+ */
 export class Uploads {
   private readonly deps: UploadsDeps
   private readonly taskDeps: TierTaskDeps

@@ -9,7 +9,10 @@ export interface MarkerRequestDeps {
   readonly groups: GroupCoordinator
 }
 
-/** WriteTxnMarkers: ends transactions in partitions that this broker leads. Responds when the markers are committed, or can't be written. */
+/**
+ * WriteTxnMarkers: ends transactions in partitions that this broker leads. Responds when the markers are committed, or
+ * can't be written.
+ */
 export function writeMarkers(
   deps: MarkerRequestDeps,
   { markers }: WriteTxnMarkersRequest,

@@ -72,8 +72,8 @@ export interface CoordinatedTransactions {
 /** The transactions of clients in one partition. */
 export interface ReplicaTransactions {
   /**
-   * Appends a batch of a transaction. The first one of a transaction waits until the coordinator has confirmed that the partition belongs to it; without this a
-   * late batch could open a hanging transaction (KIP-890).
+   * Appends a batch of a transaction. The first one of a transaction waits until the coordinator has confirmed that the
+   * partition belongs to it; without this a late batch could open a hanging transaction (KIP-890).
    */
   append(batch: Uint8Array, acks: 0 | 1 | -1, callback: AppendCallback, transaction: ProducedTransaction): void
   /** Writes the marker that ends the transaction of a producer. `done` is called when it is committed. */

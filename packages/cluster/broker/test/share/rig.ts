@@ -14,7 +14,10 @@ export interface RigBroker {
   readonly partitions: LeaderSharePartitions
 }
 
-/** Two brokers with one share partition, in virtual time. The state coordinator is the real state machine; broker 1 leads at first. */
+/**
+ * Two brokers with one share partition, in virtual time. The state coordinator is the real state machine; broker 1
+ * leads at first.
+ */
 export class Rig {
   readonly world = testWorld()
   readonly log = new FakeLog()

@@ -5,7 +5,10 @@ import { upgradeProblem } from './outdated-nodes.ts'
 
 type Entry = AlterClientQuotasRequest['entries'][number]
 
-/** Changes client quotas, each entity independently. Removing a quota that does not exist is not an error, even during a rolling upgrade. */
+/**
+ * Changes client quotas, each entity independently. Removing a quota that does not exist is not an error, even during a
+ * rolling upgrade.
+ */
 export const alterClientQuotas: AdminHandler<AlterClientQuotasRequest, AlterClientQuotasResponse> = (
   deps,
   { entries, validateOnly },

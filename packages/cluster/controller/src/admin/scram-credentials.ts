@@ -13,7 +13,10 @@ const MECHANISMS: ReadonlyMap<number, { readonly name: ScramMechanism; readonly 
   [2, { name: 'SCRAM-SHA-512', hash: 'sha512' }],
 ])
 
-/** Sets and removes SCRAM credentials. The stored keys can verify a client, but not impersonate it (RFC 5802, section 3). */
+/**
+ * Sets and removes SCRAM credentials. The stored keys can verify a client, but not impersonate it (RFC 5802, section
+ * 3).
+ */
 export const alterUserScramCredentials: AdminHandler<
   AlterUserScramCredentialsRequest,
   AlterUserScramCredentialsResponse

@@ -1,7 +1,9 @@
 import type { Done, Timer, World } from '@millrace/base'
 
 const TICK_US = 250_000
-/** An operation that takes this many ticks marks the disk as stalled. Brokers do not wait much longer for a controller. */
+/**
+ * An operation that takes this many ticks marks the disk as stalled. Brokers do not wait much longer for a controller.
+ */
 const STALL_TICKS = 8
 /** A write that completes in fewer ticks than this shows that the disk has recovered. */
 const FAST_TICKS = 4

@@ -24,8 +24,8 @@ export interface PeerLinkHooks {
 }
 
 /**
- * The reason for a rejection during startup. It is not logged, because it is transient. Nodes of all releases compare this text, so it must not
- * change.
+ * The reason for a rejection during startup. It is not logged, because it is transient. Nodes of all releases compare
+ * this text, so it must not change.
  */
 export const NOT_OPEN_YET = 'the quorum is not open yet'
 /** The rejection reason of a node that is stopping. Other nodes match this exact text, so it must not change. */

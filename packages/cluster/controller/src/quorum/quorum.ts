@@ -29,7 +29,10 @@ import { votersPosition } from './sole-voter.ts'
 import type { ChangeOutcome, Quorum, QuorumConfig, QuorumListener, QuorumStatus, VoterRequest } from './types.ts'
 import { flatAddresses, formationEntry } from './voters-codec.ts'
 
-/** The maximum number of messages that wait while a new member does its first write. Further ones are dropped and resent by the sender. */
+/**
+ * The maximum number of messages that wait while a new member does its first write. Further ones are dropped and resent
+ * by the sender.
+ */
 const MAX_EARLY_FRAMES = 1000
 
 interface EarlyFrame {

@@ -35,8 +35,8 @@ const STALL_US = 5_000_000
 const MAX_BYTES = 2 ** 30
 
 /**
- * Fetches one snapshot at a time over the bulk lane into a `.part` file. After a broken connection or a restart it continues where the file
- * ends. The checksum at the end detects wrong or mixed chunks.
+ * Fetches one snapshot at a time over the bulk lane into a `.part` file. After a broken connection or a restart it
+ * continues where the file ends. The checksum at the end detects wrong or mixed chunks.
  */
 export class SnapshotFetcher {
   readonly #world: World

@@ -34,8 +34,8 @@ const PART = /^snapshot-(\d{20})-\d+\.mrsnap\.part$/
 const LEFTOVER = /^snapshot-\d{20}-\d+\.mrsnap\.tmp$/
 
 /**
- * The snapshot files of one node. The newest two are kept, and the log has all entries since the older one. So if the newest file is
- * damaged, the older one and the log give the same state.
+ * The snapshot files of one node. The newest two are kept, and the log has all entries since the older one. So if the
+ * newest file is damaged, the older one and the log give the same state.
  */
 export class SnapshotFiles {
   readonly #disk: Disk
@@ -69,8 +69,8 @@ export class SnapshotFiles {
   }
 
   /**
-   * Returns the newest intact snapshot, or null. Damaged ones are renamed. Fails with a `MillraceError` if a snapshot was written by a
-   * newer release, because this one cannot read all of it.
+   * Returns the newest intact snapshot, or null. Damaged ones are renamed. Fails with a `MillraceError` if a snapshot
+   * was written by a newer release, because this one cannot read all of it.
    */
   load(done: (error: IoError | MillraceError | null, snapshot: Snapshot | null) => void): void {
     this.#disk.list(this.#directory, (error, entries) => {

@@ -16,7 +16,10 @@ export interface SnapshotWriterDeps {
   saved(point: SnapshotId & { readonly trimTo: number }): void
 }
 
-/** Takes snapshots of the applied state and writes them, one at a time and over many turns, while further entries are applied. */
+/**
+ * Takes snapshots of the applied state and writes them, one at a time and over many turns, while further entries are
+ * applied.
+ */
 export class SnapshotWriter {
   readonly #deps: SnapshotWriterDeps
   #isBusy = false

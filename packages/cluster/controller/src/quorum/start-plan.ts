@@ -23,10 +23,16 @@ export interface StartFacts {
 }
 
 export type StartPlan =
-  /** The node is empty and has never voted: it waits until a cluster is created, or until it is connected to an existing one. */
+  /**
+   * The node is empty and has never voted: it waits until a cluster is created, or until it is connected to an existing
+   * one.
+   */
   | { readonly kind: 'wait' }
   | { readonly kind: 'run'; readonly identity: Identity; readonly write: boolean }
-  /** The log lost data, so this identity must not vote any more. The node rejoins as a new voter, with the data that is left. */
+  /**
+   * The log lost data, so this identity must not vote any more. The node rejoins as a new voter, with the data that is
+   * left.
+   */
   | {
       readonly kind: 'rejoin'
       readonly clusterId: Uuid

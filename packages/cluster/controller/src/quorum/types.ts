@@ -74,7 +74,10 @@ export type Leadership =
 export interface QuorumReplica {
   readonly id: number
   readonly directoryId: Uuid
-  /** The index after the last entry that the replica is known to have; -1 if unknown, as on a node that is not the leader. */
+  /**
+   * The index after the last entry that the replica is known to have; -1 if unknown, as on a node that is not the
+   * leader.
+   */
   readonly logEnd: number
   /** The wall-clock time at which the leader last heard from this replica, or -1 if unknown. */
   readonly lastFetchMs: number
@@ -115,17 +118,20 @@ export type ChangeOutcome = 'done' | 'unknown' | 'duplicate-voter' | 'voter-not-
 export interface Quorum {
   start(): void
   /**
-   * Proposes an entry. Returns null if this node is not the leader (see `leadership`), is transferring its leadership, or has too many
-   * bytes that are not committed. The payload must not be modified afterwards. The proposal is committed when `committed` is called with
-   * the returned index and term.
+   * Proposes an entry. Returns null if this node is not the leader (see `leadership`), is transferring its leadership,
+   * or has too many bytes that are not committed. The payload must not be modified afterwards. The proposal is
+   * committed when `committed` is called with the returned index and term.
    */
   propose(payload: Uint8Array): { readonly index: number; readonly term: number } | null
   /**
-   * Calls `done` when a majority has confirmed that this node was still the leader at the time of this call. If the leadership ends first,
-   * `done` is never called. A leader that was paused or partitioned does not know by itself that it was replaced.
+   * Calls `done` when a majority has confirmed that this node was still the leader at the time of this call. If the
+   * leadership ends first, `done` is never called. A leader that was paused or partitioned does not know by itself that
+   * it was replaced.
    */
   confirm(done: () => void): void
-  /** Changes the voters. If this node leads, `done` is called before it loses the leadership, even if it removes itself. */
+  /**
+   * Changes the voters. If this node leads, `done` is called before it loses the leadership, even if it removes itself.
+   */
   changeVoters(request: VoterRequest, done: (outcome: ChangeOutcome) => void): void
   /**
    * The intended voters according to the log. Empty until a leader has recorded them, and in a cluster that has only
@@ -141,7 +147,9 @@ export interface Quorum {
   readonly currentControllers: readonly VoterAddress[]
   /** The address that a controller advertises. While it is not connected, the last known one, which may be stale. */
   addressOf(id: number): Address | null
-  /** The metadata level that each other controller supports, by node ID. It is null for a voter that is not connected. */
+  /**
+   * The metadata level that each other controller supports, by node ID. It is null for a voter that is not connected.
+   */
   readonly controllerLevels: ReadonlyMap<number, number | null>
   readonly status: QuorumStatus
   /** The state of this member's Raft machine, for checks; null before the member belongs to a cluster. */

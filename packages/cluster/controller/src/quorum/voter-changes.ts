@@ -66,7 +66,10 @@ export class VoterChanges {
     return this.#pending !== null
   }
 
-  /** `done` is called when the change is committed, or when it has failed. A new voter may first take some time to catch up. */
+  /**
+   * `done` is called when the change is committed, or when it has failed. A new voter may first take some time to catch
+   * up.
+   */
   request(request: VoterRequest, done: (outcome: ChangeOutcome) => void): void {
     if (this.#pending !== null) return done('change-in-flight')
     const deadlineUs = this.#deps.world.clock.monotonicUs() + request.timeoutMs * 1000

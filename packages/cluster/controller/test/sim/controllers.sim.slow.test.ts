@@ -12,7 +12,9 @@ const FIRST = Number(process.env['MILLRACE_SEED'] ?? 1)
 const STEPS = 250
 const IDS = [1, 2, 3]
 
-/** Controllers and brokers in virtual time, with a simulated log that keeps Raft's guarantees, and with random faults. */
+/**
+ * Controllers and brokers in virtual time, with a simulated log that keeps Raft's guarantees, and with random faults.
+ */
 class Simulation {
   readonly time = new VirtualTime({ startMs: 1000 })
   readonly random: Random
@@ -154,7 +156,9 @@ class Simulation {
     this.epochs.set(node.id, { incarnation: node.incarnationId, epoch })
   }
 
-  /** Checks that the metadata of every node was committed, and that every response is in the log at the returned index. */
+  /**
+   * Checks that the metadata of every node was committed, and that every response is in the log at the returned index.
+   */
   check(): void {
     for (const node of this.nodes.values()) {
       must(this.log.states.get(node.image.index) === fingerprint(node.image), `node ${node.id} follows the log`)

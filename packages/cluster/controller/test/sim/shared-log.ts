@@ -11,7 +11,10 @@ interface Entry {
   readonly payload: Uint8Array | null
 }
 
-/** A simulated log with Raft's guarantees: one sequence of committed entries, and leaders that may not know yet that they were replaced. */
+/**
+ * A simulated log with Raft's guarantees: one sequence of committed entries, and leaders that may not know yet that
+ * they were replaced.
+ */
 export class SharedLog {
   readonly time: VirtualTime
   readonly random: Random

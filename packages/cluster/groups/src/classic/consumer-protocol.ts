@@ -82,7 +82,10 @@ export function hasUserData(assignment: Uint8Array): boolean {
   return (tryDecode(Assignment, assignment)?.userData?.length ?? 0) > 0
 }
 
-/** Encodes an assignment in the version that the member used for its subscription, or in version 0 if that cannot be decoded. */
+/**
+ * Encodes an assignment in the version that the member used for its subscription, or in version 0 if that cannot be
+ * decoded.
+ */
 export function encodeAssignment(topics: PartitionsByName, subscription: Uint8Array): Uint8Array {
   const version = subscribedTopics(subscription) === null ? 0 : new Reader(subscription).int16()
   const writer = new Writer()

@@ -6,7 +6,10 @@ import type { ClassicGroup } from './group.ts'
 
 const NOTHING = new Uint8Array(0)
 
-/** The response of DescribeGroups for a classic group. During a rebalance the members keep their assignments, but no protocol is chosen. */
+/**
+ * The response of DescribeGroups for a classic group. During a rebalance the members keep their assignments, but no
+ * protocol is chosen.
+ */
 export function describeClassic(group: ClassicGroup): DescribeGroupResponse {
   const { state, protocolType, protocol } = group
   const isStable = state === 'Stable'

@@ -72,8 +72,8 @@ export class ClassicMember {
 }
 
 /**
- * Copies the parameters of a JoinGroup. The byte fields of a request point into a larger receive buffer, which must not be
- * kept.
+ * Copies the parameters of a JoinGroup. The byte fields of a request point into a larger receive buffer, which must not
+ * be kept.
  */
 export function copyJoinParams(request: JoinGroup): JoinParams {
   const { clientId, clientHost, sessionTimeoutMs, rebalanceTimeoutMs, protocols } = request

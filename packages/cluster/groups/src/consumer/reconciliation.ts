@@ -5,13 +5,15 @@ import { NOTHING, ownsAny } from './owned-partitions.ts'
 import type { OwnedPartitions } from './owned-partitions.ts'
 
 /**
- * How a member gets from its current assignment to its target, with its own heartbeats and without waiting for all other members (KIP-848).
+ * How a member gets from its current assignment to its target, with its own heartbeats and without waiting for all
+ * other members (KIP-848).
  *
  *   stable      has its whole target assignment
  *   revoking    must give up partitions and has not confirmed it; it stays in its old epoch
  *   waiting     is in the target epoch, but other members still own some partitions of its target
  *
- * A partition has one owner at a time. It is assigned when it is free, and a revoked partition is free only once its owner has confirmed it.
+ * A partition has one owner at a time. It is assigned when it is free, and a revoked partition is free only once its
+ * owner has confirmed it.
  */
 export const MemberState = { stable: 0, revoking: 1, waiting: 2 } as const
 
@@ -43,8 +45,8 @@ export interface ReconcileTarget {
 }
 
 /**
- * The next assignment of a member. `owned` is what the member reports as owned; null when it has not changed. Returns the
- * same object when nothing changes.
+ * The next assignment of a member. `owned` is what the member reports as owned; null when it has not changed. Returns
+ * the same object when nothing changes.
  */
 export function reconcile(
   current: CurrentAssignment,

@@ -25,8 +25,8 @@ const WINDOW = 10
 const LONE_COMMIT_MS = 300_000
 
 /**
- * The last commits of a group for a partition, and the status that follows from them. The rules are Burrow's (its wiki, "Consumer Lag
- * Evaluation Rules"), applied to periodic measurements instead of single commits:
+ * The last commits of a group for a partition, and the status that follows from them. The rules are Burrow's (its wiki,
+ * "Consumer Lag Evaluation Rules"), applied to periodic measurements instead of single commits:
  *
  *   OK      the lag is zero, or was zero at some time in the window
  *   STOP    there is lag, and no commit came for longer than the whole window usually takes

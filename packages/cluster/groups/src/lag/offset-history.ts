@@ -59,7 +59,8 @@ export class OffsetHistory {
   }
 
   /**
-   * The possible error of `interpolateTime`: the time between the measurements around the offset. Infinity before the first one.
+   * The possible error of `interpolateTime`: the time between the measurements around the offset. Infinity before the
+   * first one.
    */
   errorMs(offset: number): number {
     const { points } = this

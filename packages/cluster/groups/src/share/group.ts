@@ -33,9 +33,9 @@ const NOT_DONE: ShareOutcome = {
 }
 
 /**
- * A share group (KIP-932). A partition can be assigned to several members, so nothing has to be revoked: every change of members, subscriptions or
- * topics leads to a new assignment at once, and each member gets its part with its next heartbeat. Only partitions whose delivery state exists are
- * assigned.
+ * A share group (KIP-932). A partition can be assigned to several members, so nothing has to be revoked: every change
+ * of members, subscriptions or topics leads to a new assignment at once, and each member gets its part with its next
+ * heartbeat. Only partitions whose delivery state exists are assigned.
  */
 export class ShareGroup {
   readonly type = 'share'
@@ -174,7 +174,10 @@ export class ShareGroup {
 
   // Events
 
-  /** Starts all timeouts after the log was replayed. The topics may have changed in the meantime, so the group is due at once. */
+  /**
+   * Starts all timeouts after the log was replayed. The topics may have changed in the meantime, so the group is due at
+   * once.
+   */
   loaded(nowMs: number): void {
     for (const memberId of this.replayed.members.keys()) this.restartSession(memberId, nowMs)
     this.changes.loaded(nowMs)
@@ -248,7 +251,10 @@ export class ShareGroup {
     this.bumpGroupEpoch(call)
   }
 
-  /** Requests state for new partitions, and finds those that can be assigned. The share coordinator itself deletes the state of deleted topics. */
+  /**
+   * Requests state for new partitions, and finds those that can be assigned. The share coordinator itself deletes the
+   * state of deleted topics.
+   */
   private refreshTopics(call: CallContext): void {
     const { replayed, context } = this
     const subscribed = replayed.subscribedTopics()
@@ -317,7 +323,10 @@ function sameNames(a: readonly string[], b: readonly string[]): boolean {
   return a === b || (a.length === b.length && a.every((name, at) => name === b[at]))
 }
 
-/** The rebalances of a share group. Partitions have no single owner there, so a move is a partition that a member has gained. */
+/**
+ * The rebalances of a share group. Partitions have no single owner there, so a move is a partition that a member has
+ * gained.
+ */
 class ShareRebalances extends RebalanceHistory {
   private moves = new Moves()
 

@@ -6,7 +6,10 @@ import { heartbeat, type Said } from '../requests.ts'
 import type { HeartbeatResponse, JoinGroup, JoinGroupResponse } from '../shapes.ts'
 import { ShardHarness } from '../shard-harness.ts'
 
-/** A group whose only member is static, subscribes to `t` and `u`, and never assigns more than the first partition of `t`. */
+/**
+ * A group whose only member is static, subscribes to `t` and `u`, and never assigns more than the first partition of
+ * `t`.
+ */
 class Group extends ShardHarness {
   assignment = assignmentOf({ t: [0] })
   leader: JoinGroupResponse

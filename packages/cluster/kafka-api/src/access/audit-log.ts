@@ -8,7 +8,10 @@ const MAX_SUBJECTS = 20
 /** The maximum length of a logged resource, in characters. Any topic name fits, with its description. */
 const MAX_SUBJECT = 500
 
-/** Logs who did or attempted what. Events that clients can repeat without any permission are logged at most once every ten seconds. */
+/**
+ * Logs who did or attempted what. Events that clients can repeat without any permission are logged at most once every
+ * ten seconds.
+ */
 export class AuditLog {
   private readonly world: World
   private readonly limited: RateLimitedLog

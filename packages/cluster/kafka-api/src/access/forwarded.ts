@@ -1,5 +1,6 @@
-// Authorization of requests that are forwarded to the controller. It happens on the broker to which the client is connected, so a forwarded request is
-// already authorized, even if the controller runs an older release that would not check it.
+// Authorization of requests that are forwarded to the controller. It happens on the broker to which the client is
+// connected, so a forwarded request is already authorized, even if the controller runs an older release that would not
+// check it.
 import { ErrorCode, ZERO_UUID } from '@millrace/base'
 import type {
   AlterConfigsRequest,
@@ -17,7 +18,10 @@ import { configsError } from '../apis/32-describe-configs.ts'
 import { createPartitionsError, createTopicsError } from '../controller/error-responses.ts'
 import { type AccessRule, CLUSTER_DENIED, splitByAccess, TOPIC_DENIED } from './access.ts'
 
-/** CREATE on the cluster allows creating any topic. The settings of a new topic are returned only with DESCRIBE_CONFIGS on it. */
+/**
+ * CREATE on the cluster allows creating any topic. The settings of a new topic are returned only with DESCRIBE_CONFIGS
+ * on it.
+ */
 export const createTopicsAccess: AccessRule<CreateTopicsRequest, CreateTopicsResponse> = ({ request, permissions }) => {
   const mayCreateAll = permissions.canCluster(Operation.CREATE)
   const byName = splitByAccess(

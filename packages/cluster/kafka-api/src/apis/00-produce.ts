@@ -32,7 +32,10 @@ const KAFKAJS_VERSION = 7
 const CURRENT_LEADER_SINCE = 10
 /** The first version that supports TRANSACTION_ABORTABLE. */
 const TRANSACTION_ABORTABLE_SINCE = 11
-/** The first version whose producers bump their epoch with each transaction, and leave it to the leader to add the partition (KIP-890). */
+/**
+ * The first version whose producers bump their epoch with each transaction, and leave it to the leader to add the
+ * partition (KIP-890).
+ */
 const BUMPS_EPOCH_SINCE = 12
 /** The first version that names topics by id (KIP-516). */
 const TOPIC_IDS_SINCE = 13

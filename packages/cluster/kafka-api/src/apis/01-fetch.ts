@@ -236,7 +236,10 @@ function failedPartition(index: number, error: ErrorCode): FetchedPartition {
   }
 }
 
-/** The partitions of a session are checked in each of its requests, and again before the response if the ACLs have changed. */
+/**
+ * The partitions of a session are checked in each of its requests, and again before the response if the ACLs have
+ * changed.
+ */
 export const fetchAccess: AccessRule<FetchRequest, FetchResponse> = ({ permissions }) => ({
   topicError: (name) =>
     permissions.mayTopic(Operation.READ, name) ? ErrorCode.NONE : ErrorCode.TOPIC_AUTHORIZATION_FAILED,

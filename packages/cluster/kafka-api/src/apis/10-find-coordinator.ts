@@ -17,9 +17,9 @@ const TRANSACTION = 1
 const NO_COORDINATOR = { nodeId: 0, host: '', port: 0, errorCode: ErrorCode.NONE, errorMessage: null }
 
 /**
- * Finds the coordinator of a group or of a transactional id: the leader of the partition of `__consumer_offsets` or `__transaction_state` that the id
- * hashes to. The first request creates the topic. While it is being created, or its partition has no leader, the error is
- * COORDINATOR_NOT_AVAILABLE, on which clients retry.
+ * Finds the coordinator of a group or of a transactional id: the leader of the partition of `__consumer_offsets` or
+ * `__transaction_state` that the id hashes to. The first request creates the topic. While it is being created, or its
+ * partition has no leader, the error is COORDINATOR_NOT_AVAILABLE, on which clients retry.
  */
 export function findCoordinator(
   exchange: Exchange<FindCoordinatorResponse>,

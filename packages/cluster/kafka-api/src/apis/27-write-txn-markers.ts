@@ -12,8 +12,9 @@ type Marker = WriteTxnMarkersRequest['markers'][number]
 const MAX_LOGGED = 20
 
 /**
- * Completes transactions in partitions that this broker leads. Coordinators send their markers on the connections between brokers; a client needs this only to
- * abort a hanging transaction (`kafka-transactions abort`). That hides records from consumers, so it is logged.
+ * Completes transactions in partitions that this broker leads. Coordinators send their markers on the connections
+ * between brokers; a client needs this only to abort a hanging transaction (`kafka-transactions abort`). That hides
+ * records from consumers, so it is logged.
  */
 export function writeTxnMarkers(
   exchange: Exchange<WriteTxnMarkersResponse>,

@@ -17,8 +17,8 @@ const ADDS_OFFSETS_SINCE = 5
 const ABORTABLE_SINCE = 4
 
 /**
- * Commits offsets of a group as part of a transaction. They are written at once, and take effect when the transaction commits. Until then OffsetFetch fails for
- * consumers that want stable offsets, so that none starts from the old ones.
+ * Commits offsets of a group as part of a transaction. They are written at once, and take effect when the transaction
+ * commits. Until then OffsetFetch fails for consumers that want stable offsets, so that none starts from the old ones.
  */
 export function txnOffsetCommit(
   exchange: Exchange<TxnOffsetCommitResponse>,

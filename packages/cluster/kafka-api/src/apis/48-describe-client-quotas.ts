@@ -12,7 +12,9 @@ const EXACT = 0
 const DEFAULT = 1
 const ANY = 2
 
-/** Lists the client quotas whose entity has all parts of the filter; a strict filter excludes entities with other parts. */
+/**
+ * Lists the client quotas whose entity has all parts of the filter; a strict filter excludes entities with other parts.
+ */
 export function describeClientQuotas(
   exchange: Exchange<DescribeClientQuotasResponse>,
   request: DescribeClientQuotasRequest,

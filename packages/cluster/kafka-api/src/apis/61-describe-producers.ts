@@ -15,7 +15,8 @@ const TRUNCATED = `the partition has more than ${MAX_PRODUCERS} producers; only 
 
 /**
  * Describes the idempotent producers of partitions that this broker leads. Other partitions get an error, and clients
- * ask their leader. The response size is limited: partitions beyond it get NOT_LEADER_OR_FOLLOWER, after which clients look up the leader and retry them.
+ * ask their leader. The response size is limited: partitions beyond it get NOT_LEADER_OR_FOLLOWER, after which clients
+ * look up the leader and retry them.
  */
 export function describeProducers(
   exchange: Exchange<DescribeProducersResponse>,

@@ -23,8 +23,8 @@ const STATES: ReadonlySet<string> = new Set([
 const MAX_STEPS = 1_000_000
 
 /**
- * Lists the transactional ids that this broker coordinates (KIP-664). An empty filter matches all; filters with unknown states are reported.
- * A duration of 0 is no filter either, because clients such as kcl send it when they want all.
+ * Lists the transactional ids that this broker coordinates (KIP-664). An empty filter matches all; filters with unknown
+ * states are reported. A duration of 0 is no filter either, because clients such as kcl send it when they want all.
  */
 export function listTransactions(
   exchange: Exchange<ListTransactionsResponse>,

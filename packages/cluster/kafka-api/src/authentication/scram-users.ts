@@ -28,8 +28,9 @@ const DEFAULT_PARAMETERS: CredentialParameters = { iterations: 4096, salt: 32 }
 const SAMPLED_USERS = 100
 
 /**
- * The SCRAM users. To prevent user enumeration, an unknown name gets a fake credential that matches no password. It has the parameters
- * of some real user, and its salt is derived from the name and a cluster secret: every node returns the same one, as it does for a real user.
+ * The SCRAM users. To prevent user enumeration, an unknown name gets a fake credential that matches no password. It has
+ * the parameters of some real user, and its salt is derived from the name and a cluster secret: every node returns the
+ * same one, as it does for a real user.
  */
 export class ScramUsers {
   private readonly first: SaslSettings['firstUsers']

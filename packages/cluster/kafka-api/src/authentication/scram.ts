@@ -18,7 +18,10 @@ interface ClientFirst extends FoundCredential {
   readonly channel: string
 }
 
-/** SCRAM (RFC 5802 and 7677) without channel binding. The client proves that it knows the password, and the node that it knows the credential. */
+/**
+ * SCRAM (RFC 5802 and 7677) without channel binding. The client proves that it knows the password, and the node that it
+ * knows the credential.
+ */
 export class ScramExchange implements SaslExchange {
   private readonly mechanism: ScramMechanism
   private readonly users: ScramUsers

@@ -11,7 +11,10 @@ export interface TokenUser {
   readonly expiresAtMs: number
 }
 
-/** Checks a JSON Web Token. Rejects with the reason if it is not valid. `log` is notified when the keys of the issuer cannot be read. */
+/**
+ * Checks a JSON Web Token. Rejects with the reason if it is not valid. `log` is notified when the keys of the issuer
+ * cannot be read.
+ */
 export type VerifyToken = (token: string, log?: Logger) => Promise<TokenUser>
 
 /** How clients authenticate on a listener. */
@@ -20,7 +23,10 @@ export interface SaslSettings {
   readonly mechanisms: readonly Mechanism[]
   /** The password of each PLAIN user. */
   readonly plainUsers: ReadonlyMap<string, string>
-  /** One bootstrap user per mechanism, who can authenticate without a credential in the metadata log and then create the other users. */
+  /**
+   * One bootstrap user per mechanism, who can authenticate without a credential in the metadata log and then create the
+   * other users.
+   */
   readonly firstUsers: ReadonlyMap<ScramMechanism, { readonly name: string; readonly password: string }>
   /** The token verifier, or null if OAUTHBEARER is not enabled. */
   readonly verifyToken: VerifyToken | null

@@ -138,7 +138,10 @@ export class ClientRedirector {
     return this.isolation !== 'none' && this.states.get(connection)?.isServed !== true
   }
 
-  /** Closes the connections that are no longer served: their clients may wait for a response and send nothing more. To be called every second. */
+  /**
+   * Closes the connections that are no longer served: their clients may wait for a response and send nothing more. To
+   * be called every second.
+   */
   sweep(connections: Iterable<ClientConnection>): void {
     const isIsolated = this.isolation !== 'none'
     const begins = isIsolated && !this.wasIsolated

@@ -45,8 +45,8 @@ export class LeaderLookup {
 }
 
 /**
- * Sends responses that name leaders. When a leader may have died a moment ago, the response waits up to a second for the
- * election of its successor: a client that is given the dead leader retries only a second later (librdkafka).
+ * Sends responses that name leaders. When a leader may have died a moment ago, the response waits up to a second for
+ * the election of its successor: a client that is given the dead leader retries only a second later (librdkafka).
  */
 export class LeaderResponses {
   private readonly broker: BrokerContext

@@ -24,7 +24,9 @@ interface PausableConnection extends BudgetWaiter {
   advanceSoon(): void
 }
 
-/** The only place that decides whether a connection may start a request. Its deadline is the end of the throttle time. */
+/**
+ * The only place that decides whether a connection may start a request. Its deadline is the end of the throttle time.
+ */
 export class Backpressure extends Deadline {
   private readonly resources: ListenerResources
   private readonly pending: PendingRequests

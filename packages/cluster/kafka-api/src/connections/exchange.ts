@@ -58,7 +58,10 @@ export interface ClientConnection {
   /** Whether this is a node's internal client, which has no principal. */
   readonly isFromNode: boolean
   readonly remote: string
-  /** The principal and host of this connection. Authentication replaces the whole object, because authorization results are cached for it. */
+  /**
+   * The principal and host of this connection. Authentication replaces the whole object, because authorization results
+   * are cached for it.
+   */
   caller: Caller
   /** The SASL handler, or null on a listener without SASL. */
   readonly sasl: SaslHandler | null

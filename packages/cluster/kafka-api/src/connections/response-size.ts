@@ -3,7 +3,9 @@ import type { ResponseBudget } from './response-budget.ts'
 /** The maximum size of a response, apart from its first item. Longer lists are returned in parts. */
 const MAX_RESPONSE_BYTES = 64 * 1024 * 1024
 
-/** Counts the size of a response while its items are collected, because a short request can produce a large response. */
+/**
+ * Counts the size of a response while its items are collected, because a short request can produce a large response.
+ */
 export class ResponseSize {
   /** True once an item did not fit. All later items are then left out too. */
   isReached = false

@@ -37,8 +37,8 @@ export interface SaslSessionHost {
 }
 
 /**
- * The SASL session of a connection. Before authentication only ApiVersions is served. The client can re-authenticate on the same connection, and must do so
- * before the session expires (KIP-368).
+ * The SASL session of a connection. Before authentication only ApiVersions is served. The client can re-authenticate on
+ * the same connection, and must do so before the session expires (KIP-368).
  */
 export class SaslSession implements SaslHandler {
   private readonly connection: SaslConnection
@@ -155,7 +155,9 @@ export class SaslSession implements SaslHandler {
     respond({ ...RESPONSE, authBytes: reply, sessionLifetimeMs: lifetimeMs === Infinity ? 0 : Math.floor(lifetimeMs) })
   }
 
-  /** Every failure has the same message and the same delay, so that the client does not learn whether the user exists. */
+  /**
+   * Every failure has the same message and the same delay, so that the client does not learn whether the user exists.
+   */
   private refuse(user: string, reason: string, respond: Respond): void {
     const { world, authenticator } = this.host
     this.isRefused = true

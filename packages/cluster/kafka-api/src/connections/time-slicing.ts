@@ -11,7 +11,10 @@ interface Work<T> {
   done(): void
 }
 
-/** Processes a client's list, yielding to other clients in between. It stops when the client disconnects, unless an observer needs the result. */
+/**
+ * Processes a client's list, yielding to other clients in between. It stops when the client disconnects, unless an
+ * observer needs the result.
+ */
 export function forEachSliced<T>(
   exchange: Pick<Exchange, 'finished' | 'onResponse' | 'connection'>,
   { items, take, done }: Work<T>,

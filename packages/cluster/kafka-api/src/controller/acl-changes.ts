@@ -12,7 +12,10 @@ const TOO_MANY_FILTERS: Failure = {
   errorMessage: 'too many filters for this number of ACLs: split them across several requests',
 }
 
-/** The controller creates and deletes ACLs. Without an authorizer they would have no effect, so the requests are rejected. */
+/**
+ * The controller creates and deletes ACLs. Without an authorizer they would have no effect, so the requests are
+ * rejected.
+ */
 export const createAcls = withAuthorizer(createAclsError)
 export const deleteAcls: Handler<DeleteAclsRequest, DeleteAclsResponse> = (exchange, request, deps) => {
   if (request.filters.length > 1 && isTooExpensive(request, deps.broker.image.acls))

@@ -7,7 +7,9 @@ import type { Handler } from '../handler-deps.ts'
 const DEFAULT_TIMEOUT_MS = 30_000
 const MAX_TIMEOUT_MS = 300_000
 
-/** The maximum number of topics, resources, ACLs or users in a request. The controller handles all of them in one turn. */
+/**
+ * The maximum number of topics, resources, ACLs or users in a request. The controller handles all of them in one turn.
+ */
 export const MAX_FORWARDED_ITEMS = 20_000
 
 /** The requests for which the controller has a quota. Their responses begin with the throttle time. */

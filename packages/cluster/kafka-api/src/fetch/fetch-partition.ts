@@ -150,7 +150,8 @@ export class FetchPartition extends PartitionWaiter implements FetchedPartition 
   }
 
   /**
-   * An upper bound for the available bytes. It is at least 1, because a limit below the smallest batch still returns one batch.
+   * An upper bound for the available bytes. It is at least 1, because a limit below the smallest batch still returns
+   * one batch.
    */
   get maxAvailableBytes(): number {
     return Math.max(1, this.limits.maxBytes)
@@ -232,8 +233,8 @@ export class FetchPartition extends PartitionWaiter implements FetchedPartition 
 
   private advancePast(slice: LogSlice): void {
     this.nextOffset = slice.nextOffset
-    // The high watermark may have advanced since `refresh`. A response must not contain records above the watermark that
-    // it reports.
+    // The high watermark may have advanced since `refresh`. A response must not contain records above the watermark
+    // that it reports.
     this.highWatermark = Math.max(this.highWatermark, slice.nextOffset)
     if (this.limits.isolation === 1) this.lastStableOffset = Math.max(this.lastStableOffset, slice.nextOffset)
   }

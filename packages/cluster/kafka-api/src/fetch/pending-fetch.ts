@@ -306,8 +306,8 @@ export class PendingFetch extends Deadline implements PartitionFetch {
 }
 
 /**
- * The nearest error that the version supports, because clients treat unknown errors as fatal. KAFKA_STORAGE_ERROR exists
- * since version 6, OFFSET_NOT_AVAILABLE since version 11.
+ * The nearest error that the version supports, because clients treat unknown errors as fatal. KAFKA_STORAGE_ERROR
+ * exists since version 6, OFFSET_NOT_AVAILABLE since version 11.
  */
 function errorForVersion(error: ErrorCode, version: number): ErrorCode {
   if (error === ErrorCode.KAFKA_STORAGE_ERROR && version < 6) return ErrorCode.NOT_LEADER_OR_FOLLOWER

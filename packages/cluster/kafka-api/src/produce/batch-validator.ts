@@ -38,7 +38,10 @@ export interface ProduceInfo {
 
 /** The first version of Produce that supports zstd. */
 const ZSTD_SINCE = 7
-/** Up to this size, records are compressed on the main thread, because passing them to another thread costs more than the work. */
+/**
+ * Up to this size, records are compressed on the main thread, because passing them to another thread costs more than
+ * the work.
+ */
 const MAX_SYNC_BYTES: Readonly<Record<Codec, number>> = {
   none: Infinity,
   gzip: 4096,
@@ -54,8 +57,8 @@ const MAX_SYNC_BYTES: Readonly<Record<Codec, number>> = {
 const INLINE_FACTOR = { gzip: 1, zstd: 8, snappy: 16, lz4: 16 } as const
 
 /**
- * The maximum decompressed size of a batch, unless the topic allows larger uncompressed batches. Every record is checked on the main
- * thread, and a megabyte can decompress to millions of them.
+ * The maximum decompressed size of a batch, unless the topic allows larger uncompressed batches. Every record is
+ * checked on the main thread, and a megabyte can decompress to millions of them.
  */
 const MAX_DECOMPRESSED_BYTES = 32 * 1024 * 1024
 

@@ -12,7 +12,10 @@ interface ScheduledBatch {
   readonly bytes: number
 }
 
-/** Checks the records of a valid batch for the schedule topic of `target`. Tombstones are always accepted, so that records can be delivered and cancelled. */
+/**
+ * Checks the records of a valid batch for the schedule topic of `target`. Tombstones are always accepted, so that
+ * records can be delivered and cancelled.
+ */
 export function checkScheduledRecords(
   { broker, settings, isScheduleFull }: HandlerDeps,
   { target, partition, bytes }: ScheduledBatch,

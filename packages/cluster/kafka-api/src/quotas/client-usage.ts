@@ -18,7 +18,10 @@ export interface ClientUsageDeps {
   readonly maxRequestWaitMs: number
 }
 
-/** Records the quota usage of one connection's client, and computes its throttle time. The quotas are usually shared with others. */
+/**
+ * Records the quota usage of one connection's client, and computes its throttle time. The quotas are usually shared
+ * with others.
+ */
 export class ClientUsage {
   private readonly deps: ClientUsageDeps
   /** The consumer's reservation, with the quota limit from which its due time was computed. */
@@ -78,7 +81,10 @@ export class ClientUsage {
     return bytes > paidBytes ? { waitMs: throttle(fetch, debtMs), isSent: true } : NOT_THROTTLED
   }
 
-  /** Replaces the earlier usage of the connection. The consumer keeps its position in the queue if its quota is the same. */
+  /**
+   * Replaces the earlier usage of the connection. The consumer keeps its position in the queue if its quota is the
+   * same.
+   */
   takeOver(earlier: ClientUsage): void {
     const { fetch } = this.deps
     earlier.isReplaced = true

@@ -20,8 +20,8 @@ export type Admission = { readonly waitMs: number } | { readonly limit: string; 
 const NO_QUOTAS: ReadonlyMap<string, ClientQuota> = new Map()
 
 /**
- * Limits the number of connections of a node, the number per address, and the connection creation rate. Every setting also exists
- * for a single listener. A connection slightly above the rate is delayed; all others above a limit are
+ * Limits the number of connections of a node, the number per address, and the connection creation rate. Every setting
+ * also exists for a single listener. A connection slightly above the rate is delayed; all others above a limit are
  * closed at once, because clients recover from that more quickly than from a server that does not respond.
  */
 export class ConnectionQuotas {

@@ -21,8 +21,8 @@ interface Delivery {
 }
 
 /**
- * Counts what each client and each topic reads and writes, and how long the node takes for it. The counts cover all listeners. Topics are keyed by id, so
- * that a recreated topic starts from zero.
+ * Counts what each client and each topic reads and writes, and how long the node takes for it. The counts cover all
+ * listeners. Topics are keyed by id, so that a recreated topic starts from zero.
  */
 export class Traffic {
   readonly missingTopics: MissingTopics

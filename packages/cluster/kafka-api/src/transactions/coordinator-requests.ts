@@ -12,7 +12,9 @@ export interface TransactionCoordinatorRequest<R, Response> {
   failed(error: ErrorCode): Response
 }
 
-/** Asks the coordinator of a transactional id and responds to the client, at the latest when the records are committed. */
+/**
+ * Asks the coordinator of a transactional id and responds to the client, at the latest when the records are committed.
+ */
 export function callTransactionCoordinator<R, Response>(
   exchange: Exchange<Response>,
   { transactionalId, request, toResponse, failed }: TransactionCoordinatorRequest<R, Response>,

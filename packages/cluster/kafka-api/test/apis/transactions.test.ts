@@ -1,4 +1,5 @@
-// AddPartitionsToTxn, AddOffsetsToTxn, EndTxn, WriteTxnMarkers, TxnOffsetCommit, DescribeTransactions and ListTransactions.
+// AddPartitionsToTxn, AddOffsetsToTxn, EndTxn, WriteTxnMarkers, TxnOffsetCommit, DescribeTransactions and
+// ListTransactions.
 import { ErrorCode } from '@millrace/base'
 import {
   AddOffsetsToTxnApi,

@@ -65,7 +65,9 @@ export class Loads {
     return { to, reason: gone.map(why).join(', ') }
   }
 
-  /** Moves a replica to a rack with fewer replicas of the partition, or else to a broker with clearly fewer replicas. */
+  /**
+   * Moves a replica to a rack with fewer replicas of the partition, or else to a broker with clearly fewer replicas.
+   */
   balanceReplicas(replicas: readonly number[]): Choice | null {
     const sources = replicas.flatMap((id) => this.open.get(id) ?? []).toSorted((a, b) => b.replicas - a.replicas)
     const { planner } = this

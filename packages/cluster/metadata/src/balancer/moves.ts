@@ -93,7 +93,10 @@ export class Moves {
     }
   }
 
-  /** Starts or redirects a move, or only changes the preferred leader. Returns false if the rules for all reassignments forbid it. */
+  /**
+   * Starts or redirects a move, or only changes the preferred leader. Returns false if the rules for all reassignments
+   * forbid it.
+   */
   change(partition: PartitionImage, choice: Choice): boolean {
     const { decider, wallMs } = this.deps
     const { topicId, topic } = partition

@@ -29,7 +29,9 @@ export interface BalancerSettings {
   readonly replaceAfterMs: number
 }
 
-/** A reassignment that the balancer has started. Each broker of `to` replaces the one at the same position in `from`. */
+/**
+ * A reassignment that the balancer has started. Each broker of `to` replaces the one at the same position in `from`.
+ */
 export interface BalancerMove {
   readonly topicId: Uuid
   readonly partition: number

@@ -188,7 +188,8 @@ function directoryOf(partition: PartitionImage, brokerId: number): Uuid {
 }
 
 /**
- * Handles what a broker reports and requests in a heartbeat: offline and full directories, fencing and unfencing, a controlled shutdown.
+ * Handles what a broker reports and requests in a heartbeat: offline and full directories, fencing and unfencing, a
+ * controlled shutdown.
  */
 export function* heartbeat(
   context: MachineContext,

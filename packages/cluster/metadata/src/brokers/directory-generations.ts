@@ -20,8 +20,9 @@ export function outdatedDirectories({ generations }: Registering, old: BrokerIma
 }
 
 /**
- * The generations to keep after this registration. A directory without a generation may have been used by an older release, so its old generation is
- * dropped. The last generation of an offline directory is kept as long as it is `used` by a replica.
+ * The generations to keep after this registration. A directory without a generation may have been used by an older
+ * release, so its old generation is dropped. The last generation of an offline directory is kept as long as it is
+ * `used` by a replica.
  */
 export function nextGenerations(
   { directories, generations }: Registering,

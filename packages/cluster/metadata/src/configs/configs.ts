@@ -41,7 +41,8 @@ const MIN_ISR = 'min.insync.replicas'
 const DEFAULT_POLICY = 'log.cleanup.policy'
 const BALANCER = 'auto.balance.'
 /**
- * The maximum value size in a record, as in Kafka. A replication throttle names every replica of a topic that is being reassigned, so values can be long.
+ * The maximum value size in a record, as in Kafka. A replication throttle names every replica of a topic that is being
+ * reassigned, so values can be long.
  */
 const MAX_VALUE_BYTES = 0x7fff
 /** Strings up to this length always fit into `MAX_VALUE_BYTES`, so their bytes need not be counted. */

@@ -13,9 +13,9 @@ const MIN_ISR = 'min.insync.replicas'
 const UNCLEAN = 'unclean.leader.election.enable'
 
 /**
- * The `min.insync.replicas` of a topic, before {@link neededInSync} limits it to the number of replicas. It comes only from committed
- * metadata (the topic's setting, else the cluster-wide one, else 1), never from a broker's file: the eligible leader replicas are only
- * correct if every leader uses the same number.
+ * The `min.insync.replicas` of a topic, before {@link neededInSync} limits it to the number of replicas. It comes only
+ * from committed metadata (the topic's setting, else the cluster-wide one, else 1), never from a broker's file: the
+ * eligible leader replicas are only correct if every leader uses the same number.
  */
 export function minInsyncReplicas(image: ClusterImage, topic: string): number {
   return effectiveMinIsr(image.configs({ kind: 'topic', name: topic }), image.configs({ kind: 'broker', name: '' }))

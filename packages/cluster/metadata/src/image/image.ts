@@ -7,8 +7,8 @@ import type { TierHead } from '../tiering/tier-head.ts'
 export const UNASSIGNED: Uuid = ZERO_UUID
 
 /**
- * The metadata of one partition. Each read from an image builds a new object, so compare partitions by {@link partitionIdKey} and their states
- * by `partitionEpoch`.
+ * The metadata of one partition. Each read from an image builds a new object, so compare partitions by
+ * {@link partitionIdKey} and their states by `partitionEpoch`.
  */
 export interface PartitionImage {
   readonly topicId: Uuid
@@ -124,13 +124,16 @@ export interface BrokerImage {
   readonly shuttingDown: boolean
   /** The last known generation of each log directory; older releases write none. */
   readonly generations: readonly DirectoryGeneration[]
-  /** Log directories that had been restored from an older copy when this incarnation registered, until they get a new generation. */
+  /**
+   * Log directories that had been restored from an older copy when this incarnation registered, until they get a new
+   * generation.
+   */
   readonly outdated: readonly Uuid[]
 }
 
 /**
- * A number that a broker increments and writes into a log directory before it reports it. So a directory with a smaller number than the last
- * reported one was restored from an older copy.
+ * A number that a broker increments and writes into a log directory before it reports it. So a directory with a smaller
+ * number than the last reported one was restored from an older copy.
  */
 export interface DirectoryGeneration {
   readonly directoryId: Uuid
@@ -146,7 +149,9 @@ export interface ImageChanges {
   /** The created and changed partitions. A new tier head counts as a change. */
   readonly partitions: readonly Pick<PartitionImage, 'topicId' | 'partition'>[]
   readonly createdTopics: readonly TopicImage[]
-  /** The deleted topics in their last state. A topic that is created and deleted by the same entry is in neither list. */
+  /**
+   * The deleted topics in their last state. A topic that is created and deleted by the same entry is in neither list.
+   */
   readonly deletedTopics: readonly TopicImage[]
   readonly brokers: readonly number[]
   readonly configs: readonly ConfigResource[]
@@ -176,7 +181,10 @@ export interface ClusterImage extends ScramCredentials {
   readonly scramUsers: ReadonlyMap<string, ReadonlyMap<ScramMechanism, ScramCredential>>
   /** The client quotas by `quotaKey`. Each change replaces the map, so comparing references is enough to notice it. */
   readonly quotas: ReadonlyMap<string, ClientQuota>
-  /** A random token that marks the bucket as this cluster's. Null until all nodes support tiered storage and all brokers have the same location. */
+  /**
+   * A random token that marks the bucket as this cluster's. Null until all nodes support tiered storage and all brokers
+   * have the same location.
+   */
   readonly tierOwner: Uuid | null
   /**
    * The ID of the accepted claim on the bucket. The same location may resolve to different stores, and only the store
@@ -185,7 +193,10 @@ export interface ClusterImage extends ScramCredentials {
   readonly tierClaim: Uuid | null
   /** The bucket and prefix on which all brokers last agreed; null without a `tierOwner`. */
   readonly tierLocation: string | null
-  /** The names of the deleted topics that may still have objects in remote storage, by id. Loading a snapshot replaces the map. */
+  /**
+   * The names of the deleted topics that may still have objects in remote storage, by id. Loading a snapshot replaces
+   * the map.
+   */
   readonly deletedTieredTopics: ReadonlyMap<Uuid, string>
   /**
    * The last 1,000 deleted topics whose bucket prefixes were found empty. They are remembered because a very late
@@ -215,7 +226,10 @@ export interface ClusterImage extends ScramCredentials {
   partitionsByCondition(condition: PartitionCondition): PartitionSet
 }
 
-/** Loads a snapshot in steps. The image is unchanged until `finish` returns. After a `MetadataDecodeError` the loader is useless. */
+/**
+ * Loads a snapshot in steps. The image is unchanged until `finish` returns. After a `MetadataDecodeError` the loader is
+ * useless.
+ */
 export interface SnapshotLoader {
   /** Adds the next bytes, which may end anywhere and must not be modified afterwards. */
   push(bytes: Uint8Array): void
@@ -225,23 +239,29 @@ export interface SnapshotLoader {
   finish(index: number): ImageChanges
 }
 
-/** An image that follows the log. A broker has one; the active controller has two, one of them with records that are not committed yet. */
+/**
+ * An image that follows the log. A broker has one; the active controller has two, one of them with records that are not
+ * committed yet.
+ */
 export interface FollowedImage extends ClusterImage {
   /** The total number of partitions in all topics. */
   readonly partitionCount: number
   /**
-   * Applies the payload of one entry, a batch of metadata records. Throws `MetadataDecodeError` and changes nothing if the bytes are
-   * invalid. Indexes increase, with gaps for entries that are not metadata.
+   * Applies the payload of one entry, a batch of metadata records. Throws `MetadataDecodeError` and changes nothing if
+   * the bytes are invalid. Indexes increase, with gaps for entries that are not metadata.
    */
   apply(index: number, payload: Uint8Array): ImageChanges
   /**
-   * Replaces the whole state by a {@link snapshot} of the entry `index`. Throws `MetadataDecodeError` and changes nothing if the bytes are
-   * invalid.
+   * Replaces the whole state by a {@link snapshot} of the entry `index`. Throws `MetadataDecodeError` and changes
+   * nothing if the bytes are invalid.
    */
   load(index: number, snapshot: Uint8Array): ImageChanges
   /** The whole state as bytes, without the index. */
   snapshot(): Uint8Array
-  /** The {@link snapshot} of the state at this call, in parts that are encoded on demand. The image may change meanwhile. */
+  /**
+   * The {@link snapshot} of the state at this call, in parts that are encoded on demand. The image may change
+   * meanwhile.
+   */
   snapshotParts(recordsPerPart?: number): IterableIterator<Uint8Array>
   /** Like {@link load}, in steps. */
   loader(): SnapshotLoader

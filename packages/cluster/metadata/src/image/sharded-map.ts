@@ -4,7 +4,9 @@ interface Shard<Key, Value> {
   readonly entries: Map<Key, Value>
 }
 
-/** A map whose clones share its shards until they change. It iterates shard by shard, each in the order of insertion. */
+/**
+ * A map whose clones share its shards until they change. It iterates shard by shard, each in the order of insertion.
+ */
 export class ShardedMap<Key, Value> {
   size = 0
   private readonly shardOf: (key: Key) => number

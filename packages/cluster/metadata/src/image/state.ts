@@ -35,8 +35,8 @@ const NO_CONFIGS: ReadonlyMap<string, string> = new Map()
 const RECORDS_PER_STEP = 2000
 
 /**
- * The state of the cluster. Only records change it: brokers replay committed ones, the active controller also those that it has proposed.
- * Objects in the maps are replaced and never modified, so a reference keeps its old content.
+ * The state of the cluster. Only records change it: brokers replay committed ones, the active controller also those
+ * that it has proposed. Objects in the maps are replaced and never modified, so a reference keeps its old content.
  */
 export class ImageState implements FollowedImage {
   index = 0
@@ -202,7 +202,9 @@ export class ImageState implements FollowedImage {
     return snapshotParts(this, recordsPerPart)
   }
 
-  /** Creates an independent image with the same state. The two share the memory of their partitions until these change. */
+  /**
+   * Creates an independent image with the same state. The two share the memory of their partitions until these change.
+   */
   clone(): ImageState {
     const copy = new ImageState()
     copy.assign(this, new TopicTable(this.topicTable))

@@ -8,8 +8,8 @@ const CHUNK = 64
 type Chunks = PackedPartition[][]
 
 /**
- * One version of a topic. Its owner modifies it in place until it is sealed. The next version shares all chunks of partitions that it does
- * not change.
+ * One version of a topic. Its owner modifies it in place until it is sealed. The next version shares all chunks of
+ * partitions that it does not change.
  */
 export class StoredTopic implements TopicImage {
   readonly id: Uuid

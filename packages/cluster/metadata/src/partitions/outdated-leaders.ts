@@ -11,10 +11,10 @@ import { PartitionDecider } from './partition-decider.ts'
 import type { TierHead } from '../tiering/tier-head.ts'
 
 /**
- * Replaces leaders that lack acknowledged records, according to their followers. The leader's copy is then outdated, for example because
- * its directory was restored from a backup. It leaves the ISR and ELR, and the next leader is elected by the usual rules. If that one lacks
- * records as well it is also replaced. If no other replica is known to be complete, the follower that reported the records becomes the
- * leader.
+ * Replaces leaders that lack acknowledged records, according to their followers. The leader's copy is then outdated,
+ * for example because its directory was restored from a backup. It leaves the ISR and ELR, and the next leader is
+ * elected by the usual rules. If that one lacks records as well it is also replaced. If no other replica is known to be
+ * complete, the follower that reported the records becomes the leader.
  */
 export function* replaceLeaders(
   { state, config, splitter }: MachineContext,
@@ -47,8 +47,8 @@ export function* replaceLeaders(
 }
 
 /**
- * Whether the leader's copy is outdated, by the same rule as the follower's (`MissingRecords` in the replication package) but with the
- * latest metadata.
+ * Whether the leader's copy is outdated, by the same rule as the follower's (`MissingRecords` in the replication
+ * package) but with the latest metadata.
  */
 function isOutdated(
   partition: PartitionImage,

@@ -118,8 +118,9 @@ export function buildGeneralChange(
   }
   const moved = outcome.leader !== partition.leader
   const recovery = recovering !== (partition.leaderRecovery === 'recovering')
-  // An unclean election begins a new leader epoch even if the leader stays, because its log may have been truncated. So does the removal of
-  // a replica: if that replica is added again with an empty log, its old acknowledgements must not count.
+  // An unclean election begins a new leader epoch even if the leader stays, because its log may have been truncated. So
+  // does the removal of a replica: if that replica is added again with an empty log, its old acknowledgements must not
+  // count.
   const revokesAcks = requested.revokesAcks === true
   const anew = moved || unclean || revokesAcks || partition.replicas.some((broker) => !next.replicas.includes(broker))
   const leaderEpoch = partition.leaderEpoch + (anew ? 1 : 0)

@@ -63,7 +63,10 @@ export class PartitionDecider {
     return broker !== undefined && (broker.directories.includes(directory) || isOffline(broker, directory))
   }
 
-  /** Whether a partition waits for this broker to be active: it has no leader, or the broker's replica needs a directory. */
+  /**
+   * Whether a partition waits for this broker to be active: it has no leader, or the broker's replica needs a
+   * directory.
+   */
   waitsFor({ leader, replicas, directories }: PartitionImage, id: number): boolean {
     return leader === -1 || !this.hasDirectory(id, directories[replicas.indexOf(id)] as Uuid)
   }

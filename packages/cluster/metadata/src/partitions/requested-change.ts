@@ -5,7 +5,10 @@ import type { Assignment } from '../placement/reassignment.ts'
 export interface RequestedChange {
   /** The requested ISR, from which ineligible replicas are removed; by default the current ISR. */
   readonly isr?: readonly number[]
-  /** The requested replicas; by default the current ones. The caller checks that no replica with the only copy is removed. */
+  /**
+   * The requested replicas; by default the current ones. The caller checks that no replica with the only copy is
+   * removed.
+   */
   readonly assignment?: Assignment
   /** Brokers whose replicas may lack acknowledged records. They leave the ELR and cannot enter it. */
   readonly untrusted?: ReadonlySet<number>

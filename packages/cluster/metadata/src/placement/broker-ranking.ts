@@ -16,11 +16,13 @@ const TIE_BREAKER_RANGE = 2 ** 30
 
 /**
  * Chooses brokers for the replicas of one topic after the other, by these rules in this order:
- * - Active brokers with space on their disks come first, then active ones with full disks, then inactive ones, which never lead.
+ * - Active brokers with space on their disks come first, then active ones with full disks, then inactive ones, which
+ *   never lead.
  * - Replicas of a partition are in different racks if possible. A broker without a rack counts as a rack of its own.
  * - The topic's leaders, and then its replicas, are distributed evenly over the brokers.
  * - Then the broker with the fewest leaders or replicas in the whole cluster is chosen.
- * - Then the follower with the most leaders, because the others will get replicas by leading; and finally a random broker.
+ * - Then the follower with the most leaders, because the others will get replicas by leading; and finally a random
+ *   broker.
  *
  * The brokers are kept in heaps, so a replica costs the logarithm of their number.
  */
@@ -69,7 +71,10 @@ export class BrokerRanking {
     this.used = [...shares.keys()]
   }
 
-  /** The replicas of the next partition, the preferred leader first. There must be at least `factor` brokers, one of them active. */
+  /**
+   * The replicas of the next partition, the preferred leader first. There must be at least `factor` brokers, one of
+   * them active.
+   */
   next(factor: number): readonly number[] {
     const chosen: Candidate[] = []
     while (chosen.length < factor) {

@@ -21,14 +21,17 @@ export function targetReplicas({ replicas, removingReplicas }: PartitionImage): 
   return without(replicas, removingReplicas)
 }
 
-/** The replicas before the reassignment. Their order may differ from the original one, which Kafka's records do not keep. */
+/**
+ * The replicas before the reassignment. Their order may differ from the original one, which Kafka's records do not
+ * keep.
+ */
 export function originalReplicas({ replicas, addingReplicas }: PartitionImage): readonly number[] {
   return without(replicas, addingReplicas)
 }
 
 /**
- * The assignment during a reassignment to `target`. New replicas of an earlier reassignment that are not in this target are removed at
- * once.
+ * The assignment during a reassignment to `target`. New replicas of an earlier reassignment that are not in this target
+ * are removed at once.
  */
 export function beginReassignment(partition: PartitionImage, target: readonly number[]): Assignment {
   const origin = originalReplicas(partition)
@@ -57,8 +60,9 @@ export function withAssignment(partition: PartitionImage, assignment: Assignment
 }
 
 /**
- * How many replicas must be in sync before records are committed: min.insync.replicas, or all replicas if there are fewer. Replicas that
- * are being added do not count. Otherwise a partition with few replicas could not be written to until the new ones have caught up.
+ * How many replicas must be in sync before records are committed: min.insync.replicas, or all replicas if there are
+ * fewer. Replicas that are being added do not count. Otherwise a partition with few replicas could not be written to
+ * until the new ones have caught up.
  */
 export function neededInSync(partition: PartitionImage, minInsyncReplicas: number): number {
   return Math.max(1, Math.min(minInsyncReplicas, partition.replicas.length - partition.addingReplicas.length))

@@ -22,7 +22,10 @@ export function reassignmentRecord(
   }
 }
 
-/** The record of a new assignment; null if nothing changes. Throws `Rejected` if it could lose records or leave no leader. */
+/**
+ * The record of a new assignment; null if nothing changes. Throws `Rejected` if it could lose records or leave no
+ * leader.
+ */
 export function reassign(
   decider: PartitionDecider,
   partition: PartitionImage,
@@ -48,7 +51,9 @@ function checkSuccessor({ leader, isr, elr }: PartitionImage, successor: number)
   )
 }
 
-/** Rejects the removal of a replica that may be the last complete one. A replica without a directory never had records. */
+/**
+ * Rejects the removal of a replica that may be the last complete one. A replica without a directory never had records.
+ */
 function checkDropped(partition: PartitionImage, assignment: Assignment): void {
   const next = withAssignment(partition, assignment)
   if (next.isr.length > 0 || next.elr.length > 0) return

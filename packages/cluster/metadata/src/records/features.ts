@@ -20,8 +20,9 @@ export const DEAD_LETTERS_LEVEL = 2
 export const DEAD_LETTER_TOPIC = 'errors.deadletterqueue.topic.name'
 
 /**
- * The features that ApiVersions returns to clients and to `kafka-features`. A cluster is at the lowest level of each until that is
- * changed. (A feature whose levels begin at 0 must not appear below version 4 of ApiVersions: KAFKA-17011.)
+ * The features that ApiVersions returns to clients and to `kafka-features`. A cluster is at the lowest level of each
+ * until that is changed. (A feature whose levels begin at 0 must not appear below version 4 of ApiVersions:
+ * KAFKA-17011.)
  */
 export const FEATURES: readonly SupportedFeature[] = [
   { name: 'eligible.leader.replicas.version', min: 1, max: 1 },

@@ -334,7 +334,10 @@ export function encodeBatch(records: readonly MetadataRecord[]): Uint8Array {
   return joinBatch([encodeRecords(records)], records.length)
 }
 
-/** Encodes records without the batch header, for {@link joinBatch}. Throws `EncodeError` if a value does not fit its field. */
+/**
+ * Encodes records without the batch header, for {@link joinBatch}. Throws `EncodeError` if a value does not fit its
+ * field.
+ */
 export function encodeRecords(records: readonly MetadataRecord[], expectedBytes = 0): Uint8Array {
   const writer = new Writer()
   writer.ensureCapacity(expectedBytes)

@@ -258,8 +258,8 @@ export function newPartitions(
 }
 
 /**
- * Deletes topics by name or by id. The name can be used again at once, with a new id. A topic that the request names twice, by name or id,
- * is not deleted.
+ * Deletes topics by name or by id. The name can be used again at once, with a new id. A topic that the request names
+ * twice, by name or id, is not deleted.
  */
 export function* deleteTopics(
   context: MachineContext,

@@ -106,8 +106,8 @@ export class Group {
   }
 
   /**
-   * Delivers one message. It is lost if the link is partitioned, the receiver is down, or the receiver lost its disk and is
-   * another voter now.
+   * Delivers one message. It is lost if the link is partitioned, the receiver is down, or the receiver lost its disk
+   * and is another voter now.
    */
   deliver(envelope: Envelope): boolean {
     const receiver = this.members.get(envelope.to.id)

@@ -32,12 +32,15 @@ interface Written {
 const TERMS = 2 ** 20
 
 /**
- * Checks the invariants of Raft after every event. They have the names of etcd's TLA+ specification. The checks are incremental: an entry
- * is compared when it is written, and a commit when it happens.
+ * Checks the invariants of Raft after every event. They have the names of etcd's TLA+ specification. The checks are
+ * incremental: an entry is compared when it is written, and a commit when it happens.
  */
 export class Invariants {
   readonly #leaders = new Map<number, string>()
-  /** The entry written for each index and term. Together with the term of the entry before it, this proves LogMatching by induction. */
+  /**
+   * The entry written for each index and term. Together with the term of the entry before it, this proves LogMatching
+   * by induction.
+   */
   readonly #written = new Map<number, Written>()
   readonly #committed: Committed[] = []
   /** The votes of each term: for each voter, its candidate. */
@@ -211,8 +214,9 @@ export class Invariants {
   }
 
   /**
-   * Every node that could be elected now, because a majority has no better log, must have all committed entries. (This is not true for each
-   * pair of nodes: a follower may learn that old entries are committed before it has the entry of the leader's term that committed them.)
+   * Every node that could be elected now, because a majority has no better log, must have all committed entries. (This
+   * is not true for each pair of nodes: a follower may learn that old entries are committed before it has the entry of
+   * the leader's term that committed them.)
    */
   #moreUpToDate(member: Member, all: readonly Member[]): void {
     const { snapshot } = member.memory

@@ -50,7 +50,10 @@ export interface NodeOptions {
   readonly create?: typeof createPartition
 }
 
-/** A broker with one partition: applies the outputs of the state machine to a model log, as the real broker does to files. */
+/**
+ * A broker with one partition: applies the outputs of the state machine to a model log, as the real broker does to
+ * files.
+ */
 export class ModelNode {
   readonly brokerId: number
   readonly brokerEpoch: number

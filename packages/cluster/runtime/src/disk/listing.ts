@@ -46,7 +46,10 @@ send()
  */
 let freeThreads = 4
 
-/** One call of `Disk.list`: reads sizes and times of all entries, in the order of their names. Entries that are deleted meanwhile are omitted. */
+/**
+ * One call of `Disk.list`: reads sizes and times of all entries, in the order of their names. Entries that are deleted
+ * meanwhile are omitted.
+ */
 export class Listing {
   private readonly path: string
   private readonly done: Done<readonly DirEntry[]>

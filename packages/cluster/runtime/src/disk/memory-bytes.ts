@@ -1,4 +1,6 @@
-/** The first page of a file begins small and doubles up to the full page size, so that a small file needs little memory. */
+/**
+ * The first page of a file begins small and doubles up to the full page size, so that a small file needs little memory.
+ */
 const SMALLEST_PAGE = 256
 const PAGE = 64 * 1024
 
@@ -59,7 +61,9 @@ export class MemoryBytes {
     this.pages.length = Math.ceil(size / PAGE)
   }
 
-  /** Called when the file is deleted; returns the bytes to subtract from the disk's used space. A second call returns 0. */
+  /**
+   * Called when the file is deleted; returns the bytes to subtract from the disk's used space. A second call returns 0.
+   */
   release(): number {
     const counted = this.released ? 0 : this.length
     this.released = true

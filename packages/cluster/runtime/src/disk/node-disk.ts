@@ -135,7 +135,10 @@ export class NodeDisk implements Disk {
   }
 }
 
-/** Goes up from `path` while the parent directory is on the same device. A directory that does not exist yet is assumed to be on its parent's device. */
+/**
+ * Goes up from `path` while the parent directory is on the same device. A directory that does not exist yet is assumed
+ * to be on its parent's device.
+ */
 async function findMountPoint(path: string): Promise<string> {
   const parent = dirname(path)
   const device = await readDeviceId(path)

@@ -7,8 +7,8 @@ import type { System } from '../system.ts'
 import type { FileCalls } from './file-calls.ts'
 
 /**
- * An open file. Appends and truncations are synchronous system calls, because they only change the page cache, which is faster than the thread pool.
- * Reads, syncs and durable writes may wait for the device, so they run on the thread pool.
+ * An open file. Appends and truncations are synchronous system calls, because they only change the page cache, which is
+ * faster than the thread pool. Reads, syncs and durable writes may wait for the device, so they run on the thread pool.
  */
 export class NodeFile implements File {
   readonly path: string

@@ -31,7 +31,10 @@ export function killableStreams(inner: ByteStreams, gate: CallbackGate, lifecycl
   }
 }
 
-/** The operating system accepts connections even while a process is paused. The process receives them and their data when it resumes. */
+/**
+ * The operating system accepts connections even while a process is paused. The process receives them and their data
+ * when it resumes.
+ */
 class AcceptedHandler implements ByteHandler {
   private readonly gate: CallbackGate
   private handler: ByteHandler | null = null

@@ -3,7 +3,10 @@ import { CallbackGate, Lifecycle, LatencyPath } from './lifecycle.ts'
 import { killablePeers, killableStreams } from './killable-network.ts'
 import { killableObjects } from './killable-objects.ts'
 
-/** A world that can be killed like a process: its sockets and timers are closed, and operations in progress never complete. */
+/**
+ * A world that can be killed like a process: its sockets and timers are closed, and operations in progress never
+ * complete.
+ */
 export interface KillableWorld {
   readonly world: World
   /** Kills the world. Idempotent. */

@@ -1,7 +1,8 @@
 import { clearTimeout, setImmediate, setTimeout } from 'node:timers'
 import type { Done } from '@millrace/base'
 
-// Captured when the module is loaded: test runners can replace the global clocks by fake ones, which would stop the nodes.
+// Captured when the module is loaded: test runners can replace the global clocks by fake ones, which would stop the
+// nodes.
 const steadyNow = performance.now.bind(performance)
 
 /** Thrown when a node exits on its own, to unwind its stack up to the outermost callback. */
@@ -17,7 +18,10 @@ function runUntilExit(callback: () => void): void {
   }
 }
 
-/** The lifecycle of a node's process. It gates every external callback: none runs while the process is paused, or after it has exited. */
+/**
+ * The lifecycle of a node's process. It gates every external callback: none runs while the process is paused, or after
+ * it has exited.
+ */
 export class Lifecycle {
   private alive = true
   private paused = false

@@ -10,7 +10,9 @@ import { SYSTEM_FILES, currentSystem } from '../system.ts'
 import { PAGE_ENTRIES, beyondEnd, buildPage } from './backed-store.ts'
 import type { ObjectBackend } from './backed-store.ts'
 
-/** An empty directory in the root. It distinguishes the store from the bare mount point that remains after an unmount. */
+/**
+ * An empty directory in the root. It distinguishes the store from the bare mount point that remains after an unmount.
+ */
 const MARKER = '.millrace'
 /** Matches the temporary file of an unfinished upload, and captures the upload's start time. */
 const TEMPORARY = /^\.upload-(\d+)-[\da-f-]{36}$/
@@ -36,7 +38,9 @@ class ThreadLimiter {
     this.free = threads
   }
 
-  /** Runs `work`, which must use one thread at a time. If `signal` is aborted first, it leaves the queue and never runs. */
+  /**
+   * Runs `work`, which must use one thread at a time. If `signal` is aborted first, it leaves the queue and never runs.
+   */
   async run<T>(work: () => Promise<T>, signal?: AbortSignal): Promise<T> {
     signal?.throwIfAborted()
     if (this.free > 0) this.free--

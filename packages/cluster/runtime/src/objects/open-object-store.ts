@@ -4,7 +4,10 @@ import { FileBackend } from './file-backend.ts'
 import { S3Backend } from './s3-backend.ts'
 import { parseFileUrl, s3Location } from './store-url.ts'
 
-/** Opens the store of an `s3://` or `file://` URL without contacting it. Throws a `MillraceError` CONFIG_INVALID for an invalid URL. */
+/**
+ * Opens the store of an `s3://` or `file://` URL without contacting it. Throws a `MillraceError` CONFIG_INVALID for an
+ * invalid URL.
+ */
 export function openObjectStore(text: string): ObjectStore {
   const url = text.trim()
   if (!url.startsWith('s3://')) return new BackedStore(url.replace(/\/+$/, ''), new FileBackend(parseFileUrl(url)))

@@ -61,7 +61,9 @@ export class DirectNetwork {
     for (const connection of this.connections) connection.wake()
   }
 
-  /** Removes a node as if its process had died: its handlers are not called any more, and its peers see broken streams. */
+  /**
+   * Removes a node as if its process had died: its handlers are not called any more, and its peers see broken streams.
+   */
   kill(node: string): void {
     this.paused.delete(node)
     for (const [key, { node: owner }] of this.listening) if (owner === node) this.listening.delete(key)

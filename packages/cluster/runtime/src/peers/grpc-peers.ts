@@ -33,7 +33,10 @@ export class GrpcPeers implements Peers {
   readonly log: RateLimitedLog | null
   readonly security: PeerSecurity | null
 
-  /** `log` receives a warning when something other than a node connects. Without `security` connections are neither encrypted nor authenticated. */
+  /**
+   * `log` receives a warning when something other than a node connects. Without `security` connections are neither
+   * encrypted nor authenticated.
+   */
   constructor(log: RateLimitedLog | null = null, security: PeerSecurity | null = null) {
     this.log = log
     this.security = security

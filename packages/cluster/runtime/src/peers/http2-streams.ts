@@ -1,6 +1,7 @@
-// Finds the HTTP/2 stream of a call, so that its messages need not pass the streams, filters and promises of grpc-js. Connections,
-// TLS, keepalive, headers and the status stay with grpc-js. It does not expose its HTTP/2 streams, but Node reports them on diagnostics
-// channels. If Node does not, or grpc-js uses a stream in another way than expected, all messages go through grpc-js.
+// Finds the HTTP/2 stream of a call, so that its messages need not pass the streams, filters and promises of grpc-js.
+// Connections, TLS, keepalive, headers and the status stay with grpc-js. It does not expose its HTTP/2 streams, but
+// Node reports them on diagnostics channels. If Node does not, or grpc-js uses a stream in another way than expected,
+// all messages go through grpc-js.
 //
 // Bypassing grpc-js saves up to 15% of the CPU time per GB. Writing the HTTP/2 frames ourselves would also save a copy
 // per follower and about a tenth of a record's round trip, but it would be a third transport to maintain and secure.

@@ -42,7 +42,10 @@ export class LevelLog {
     this.level = level
   }
 
-  /** Opens the database, or creates it if `create` is set. Rejects with `LogDamaged` if LevelDB cannot read it, else with `IoError`. */
+  /**
+   * Opens the database, or creates it if `create` is set. Rejects with `LogDamaged` if LevelDB cannot read it, else
+   * with `IoError`.
+   */
   static async open(path: string, create: boolean): Promise<LevelLog> {
     const level = new Level<Buffer, Buffer>(path, {
       ...OPTIONS,

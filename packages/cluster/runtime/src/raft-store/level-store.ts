@@ -47,17 +47,19 @@ const SHORTAGES: Partial<Record<IoErrorCode, ShortageEvents>> = { ENOSPC: NO_SPA
 /**
  * Raft's log and hard state in LevelDB. The file `quorum-state` shows whether the log has lost entries.
  *
- * Writes are made in rounds. A round collects all writes called so far and writes them as one synced batch, together with the new state, whose
- * sequence number is one higher. Then it writes the same state to `quorum-state`, synced, and reports the writes as done. So after a crash the log
- * has the sequence number of the file, or the next one. If it has a lower one, acknowledged writes were lost, for example by a disk that ignored a
- * sync. This check costs a second, cheap sync per round. Without it:
+ * Writes are made in rounds. A round collects all writes called so far and writes them as one synced batch, together
+ * with the new state, whose sequence number is one higher. Then it writes the same state to `quorum-state`, synced, and
+ * reports the writes as done. So after a crash the log has the sequence number of the file, or the next one. If it has
+ * a lower one, acknowledged writes were lost, for example by a disk that ignored a sync. This check costs a second,
+ * cheap sync per round. Without it:
  *
  * 1. Leader A and this node B store entry 10, so it is committed. C does not have it.
  * 2. B loses power, and LevelDB drops the damaged end of its log without an error. B starts with entries up to 9.
  * 3. A is down. B votes for C, whose log is as long as its own, and C writes another entry 10.
  *
- * Without disk space, file descriptors or memory a round is retried until it succeeds. LevelDB's own log may then end with an incomplete record, and
- * everything written after it would be lost, so the database is closed and opened again before the next attempt.
+ * Without disk space, file descriptors or memory a round is retried until it succeeds. LevelDB's own log may then end
+ * with an incomplete record, and everything written after it would be lost, so the database is closed and opened again
+ * before the next attempt.
  */
 export class LevelStore implements RaftStore {
   private readonly path: string
@@ -147,7 +149,10 @@ export class LevelStore implements RaftStore {
     this.schedule()
   }
 
-  /** Adds a change to the next batch. The steps of a batch are applied in order, so a later change may undo an earlier one. */
+  /**
+   * Adds a change to the next batch. The steps of a batch are applied in order, so a later change may undo an earlier
+   * one.
+   */
   private collect(change: RaftWrite): void {
     this.changed = true
     if (change.hardState !== undefined) this.hardState = newer(this.hardState, change.hardState)

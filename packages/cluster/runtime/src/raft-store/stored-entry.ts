@@ -19,7 +19,10 @@ export function entryIndex(key: Buffer): number {
   return Number(key.readBigUInt64BE(1))
 }
 
-/** Encodes an entry with its index and term under a checksum, so that lost or swapped blocks of the database are detected. */
+/**
+ * Encodes an entry with its index and term under a checksum, so that lost or swapped blocks of the database are
+ * detected.
+ */
 export function encodeEntry(entry: Entry): Buffer {
   const value = Buffer.allocUnsafe(HEADER_BYTES + entry.payload.length)
   value.writeBigUInt64BE(BigInt(entry.index), 4)

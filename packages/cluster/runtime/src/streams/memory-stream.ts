@@ -131,7 +131,9 @@ export class MemoryStream implements ByteStream {
     if (this.peerClosed) this.finish('closed by the other side')
   }
 
-  /** Passes a copy to the handler and overwrites it afterwards, so that a handler that keeps the chunk fails in tests. */
+  /**
+   * Passes a copy to the handler and overwrites it afterwards, so that a handler that keeps the chunk fails in tests.
+   */
   private pass(bytes: Uint8Array): void {
     const chunk = allocateMessage(bytes.length, (size) => Buffer.allocUnsafeSlow(size))
     chunk.set(bytes)

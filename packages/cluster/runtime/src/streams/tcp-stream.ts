@@ -105,8 +105,9 @@ export class TcpStream implements ByteStream, ChunkReceiver {
   }
 
   /**
-   * Sends what was written and half-closes the connection. Incoming data is read and discarded until the other side half-closes
-   * too: closing a socket with unread data resets the connection, and the other side might lose the last bytes sent.
+   * Sends what was written and half-closes the connection. Incoming data is read and discarded until the other side
+   * half-closes too: closing a socket with unread data resets the connection, and the other side might lose the last
+   * bytes sent.
    */
   private finish(reason: string): void {
     if (this.isEnded) return

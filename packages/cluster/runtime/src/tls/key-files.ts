@@ -196,8 +196,8 @@ function invalid({ key, value }: NamedValue, problem: string, fix: string): Mill
 }
 
 /**
- * The OpenSSL name of a cipher suite, given its IANA name as in Kafka's settings; null if there is none. TLS 1.3 suites have the
- * same name in both.
+ * The OpenSSL name of a cipher suite, given its IANA name as in Kafka's settings; null if there is none. TLS 1.3 suites
+ * have the same name in both.
  */
 function openSslCipher(name: string): string | null {
   const plain = name

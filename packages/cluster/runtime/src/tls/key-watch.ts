@@ -24,8 +24,8 @@ export interface KeyWatchOptions {
 }
 
 /**
- * The current keys and certificates of a listener. They are reloaded when their files change. The old ones stay if the new ones cannot be used, or if
- * peers would reject them.
+ * The current keys and certificates of a listener. They are reloaded when their files change. The old ones stay if the
+ * new ones cannot be used, or if peers would reject them.
  */
 export class KeyWatch {
   context: SecureContext

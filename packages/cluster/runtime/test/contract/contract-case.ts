@@ -29,7 +29,10 @@ export async function untilReal(condition: () => boolean, what: string, limitMs 
   }
 }
 
-/** Turns a call with a callback into a promise. Rejects with the call's error, or if the callback runs twice or inside the call. */
+/**
+ * Turns a call with a callback into a promise. Rejects with the call's error, or if the callback runs twice or inside
+ * the call.
+ */
 export async function awaitCall<T>(env: ContractEnv, call: (done: Done<T>) => void): Promise<T> {
   let inside = true
   let result: { readonly error: Error | null; readonly value: T } | null = null

@@ -7,7 +7,10 @@ export interface RandomEnv extends ContractEnv {
   readonly random: Random
 }
 
-/** The tests that every implementation of {@link Random} must pass. A good generator fails them less than once in a billion runs. */
+/**
+ * The tests that every implementation of {@link Random} must pass. A good generator fails them less than once in a
+ * billion runs.
+ */
 export function randomContract(make: () => Promise<RandomEnv>): ContractCase[] {
   return contractCases(make, CASES)
 }

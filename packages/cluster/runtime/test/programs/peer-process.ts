@@ -1,5 +1,5 @@
-// Accepts streams on the port in its arguments and sends the address to its parent process. With `open` before the port it opens a stream to
-// that port instead, and sends a message when it is open.
+// Accepts streams on the port in its arguments and sends the address to its parent process. With `open` before the port
+// it opens a stream to that port instead, and sends a message when it is open.
 import type { Accepted } from '@millrace/base'
 import { GrpcPeers } from '../../src/peers/grpc-peers.ts'
 

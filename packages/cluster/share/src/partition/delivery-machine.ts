@@ -224,7 +224,10 @@ export class DeliveryMachine {
     })
   }
 
-  /** Throws `BrokenInvariant` if the state contradicts itself. It visits every run, so only tests and the simulator call it. */
+  /**
+   * Throws `BrokenInvariant` if the state contradicts itself. It visits every run, so only tests and the simulator call
+   * it.
+   */
   checkInvariants(): void {
     this.runs.checkInvariants()
     for (const { state, deliveryCount, expiresMs, firstOffset } of this.runs.all)

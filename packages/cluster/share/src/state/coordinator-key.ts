@@ -5,7 +5,9 @@ export function coordinatorKey({ groupId, topicId, partition }: SharePartitionKe
   return `${groupId}:${topicId}:${partition}`
 }
 
-/** The partition of `__share_group_state` for a coordinator key, as in Kafka: the absolute value of Java's string hash. */
+/**
+ * The partition of `__share_group_state` for a coordinator key, as in Kafka: the absolute value of Java's string hash.
+ */
 export function statePartition(key: string, count: number): number {
   let hash = 0
   for (let at = 0; at < key.length; at++) hash = (Math.imul(hash, 31) + key.charCodeAt(at)) | 0

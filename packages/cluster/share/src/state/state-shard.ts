@@ -39,7 +39,10 @@ const NOTHING: Decision = { records: [], responses: [] }
 
 type Records = DecisionBuilder<SnapshotRecord>
 
-/** The states of the share partitions in one partition of `__share_group_state`. Every record is a whole state, so compaction keeps the log short. */
+/**
+ * The states of the share partitions in one partition of `__share_group_state`. Every record is a whole state, so
+ * compaction keeps the log short.
+ */
 export class StateShard implements CoordinatorMachine<StateRequest> {
   readonly nextDueMs = Infinity
   private readonly host: StateShardHost

@@ -63,7 +63,10 @@ function planCompaction(log: SegmentedLog, nowMs: number): CompactionPlan | null
   return { log, dirtyFrom, segments, end, dirtyRatio }
 }
 
-/** The number of segments that may be rewritten: those below the high watermark, the recovery point and the oldest undecided transaction. */
+/**
+ * The number of segments that may be rewritten: those below the high watermark, the recovery point and the oldest
+ * undecided transaction.
+ */
 function countCleanable(log: SegmentedLog, dirtyFrom: number, nowMs: number): number {
   const { observer } = log
   const openFrom = observer?.firstUndecidedOffset?.(log.highWatermark) ?? observer?.firstOpenOffset ?? Infinity

@@ -11,11 +11,13 @@ import {
 import type { BatchObserver } from '../types.ts'
 
 /**
- * The transactions in a log that is being compacted. All of them are complete, because compaction stops before the oldest open one.
+ * The transactions in a log that is being compacted. All of them are complete, because compaction stops before the
+ * oldest open one.
  *
- * Records of aborted transactions are removed. A commit marker is retained as long as records of its transaction are, because a group coordinator that loads
- * `__consumer_offsets` needs both; and the last marker of a producer is retained, because it has the producer epoch. Abort markers are always retained:
- * consumers ignore a producer's records until they see it.
+ * Records of aborted transactions are removed. A commit marker is retained as long as records of its transaction are,
+ * because a group coordinator that loads `__consumer_offsets` needs both; and the last marker of a producer is
+ * retained, because it has the producer epoch. Abort markers are always retained: consumers ignore a producer's records
+ * until they see it.
  */
 export class CompactedTransactions {
   private readonly observer: BatchObserver | null

@@ -32,7 +32,10 @@ interface EpochsToWrite {
   readonly epochs: readonly EpochStart[]
 }
 
-/** Reads and writes the offset checkpoints of a log directory and the epoch histories of its logs. One write runs at a time. */
+/**
+ * Reads and writes the offset checkpoints of a log directory and the epoch histories of its logs. One write runs at a
+ * time.
+ */
 export class DirectoryCheckpoints {
   private readonly world: World
   private readonly path: string

@@ -46,7 +46,10 @@ export interface StartupDeps extends LogDeps {
 
 type OpenedLog = OpenedPartitionDir & { readonly kind: 'log' }
 
-/** Opens all logs of a directory, recovers them after a crash, and removes the clean shutdown marker before anything is appended. */
+/**
+ * Opens all logs of a directory, recovers them after a crash, and removes the clean shutdown marker before anything is
+ * appended.
+ */
 export class DirectoryLoader {
   private readonly directory: StartupDeps
   private readonly options: LogDirectoryOptions

@@ -81,7 +81,9 @@ export class ExpectedLog {
     return from > this.logStart ? null : from
   }
 
-  /** The first offset whose records may not be on disk. The journal drops records only after their segments are synced. */
+  /**
+   * The first offset whose records may not be on disk. The journal drops records only after their segments are synced.
+   */
   get unsyncedFrom(): number {
     const piece = this.changes?.extents.find(({ end }) => end > this.recoveryPoint)
     return Math.max(this.syncedEnd, piece?.from ?? 0)

@@ -65,7 +65,8 @@ class LogReplay {
       })
     deps.retryOnExhaustion(read)((error) => {
       if (error !== null) return this.done(error, this.replayed)
-      // Skip batches below the first segment, which were deleted, and below `recoveryPoint`, which may have been compacted.
+      // Skip batches below the first segment, which were deleted, and below `recoveryPoint`, which may have been
+      // compacted.
       const batches = splitBatches(bytes).filter(
         (batch) =>
           nextOffset(batch, 0) <= extent.end && nextOffset(batch, 0) > Math.max(this.log.logStart, this.recoveryPoint),

@@ -61,8 +61,8 @@ const OPENING_TIMEOUT_US = 30_000_000
 const COMPACTION_DEBT_MS = 60_000
 
 /**
- * Opens a log directory on the world's disk. Call `open` first, and wait for it before any other call. The caller makes sure that no other
- * process uses the directory.
+ * Opens a log directory on the world's disk. Call `open` first, and wait for it before any other call. The caller makes
+ * sure that no other process uses the directory.
  */
 export function openLogDirectory(world: World, options: LogDirectoryOptions): LogDirectory {
   return new FileLogDirectory(world, options)
@@ -361,7 +361,9 @@ class FileLogDirectory implements LogDirectory, PartitionDirDeps, StartupDeps, S
     this.caughtUp()
   }
 
-  /** Startup and shutdown time out on a stalled disk. A directory in use keeps waiting, because the disk may recover. */
+  /**
+   * Startup and shutdown time out on a stalled disk. A directory in use keeps waiting, because the disk may recover.
+   */
   private onStallTimeout(error: IoError): void {
     if (this.opened && !this.closing) return
     this.watchdog.abandon(error)

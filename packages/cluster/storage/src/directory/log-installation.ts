@@ -11,7 +11,10 @@ export type CopiedLog = Pick<
   'dir' | 'topic' | 'topicId' | 'partition' | 'config' | 'logStart' | 'endOffset' | 'highWatermark' | 'cleanedEnd'
 >
 
-/** Replaces the empty partition directory `dir` by the copy, in one rename, and opens it like a log that was closed cleanly. */
+/**
+ * Replaces the empty partition directory `dir` by the copy, in one rename, and opens it like a log that was closed
+ * cleanly.
+ */
 export function installCopy(deps: CreationDeps, copy: CopiedLog, dir: string, done: Done<SegmentedLog>): void {
   const { disk } = deps.world
   const isShortened = parseSuffixedDirName(baseName(dir))?.isShortened === true

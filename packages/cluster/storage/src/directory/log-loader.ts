@@ -307,7 +307,9 @@ class LogLoader {
     })
   }
 
-  /** Removes all segments and begins an empty log: the log was restarted, and the journal has all records since then. */
+  /**
+   * Removes all segments and begins an empty log: the log was restarted, and the journal has all records since then.
+   */
   private openRestarted(offset: number): void {
     const { remover, files } = this.request
     try {

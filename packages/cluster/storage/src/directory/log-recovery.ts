@@ -330,8 +330,8 @@ class LogRecovery {
   }
 
   /**
-   * Handles a read error. An EIO that happens twice is treated as corruption. Other errors (file descriptors, memory, permissions) are unrelated to
-   * the log: opening fails, and the next startup retries.
+   * Handles a read error. An EIO that happens twice is treated as corruption. Other errors (file descriptors, memory,
+   * permissions) are unrelated to the log: opening fails, and the next startup retries.
    */
   private failed(error: unknown): void {
     if (!(error instanceof IoError)) throw error

@@ -56,9 +56,10 @@ export type RepairOutcome =
     }
 
 /**
- * Repairs a corrupt log while no process has its log directory open. Keeps all readable records, including those rescued from the journal. Gaps
- * replace the rest, so that all other records keep their offsets. The log is then marked as repaired (`PartitionLog.repaired`). After a crash in the
- * middle it is quarantined, and can be repaired again. Fails if the disk cannot read or write a file.
+ * Repairs a corrupt log while no process has its log directory open. Keeps all readable records, including those
+ * rescued from the journal. Gaps replace the rest, so that all other records keep their offsets. The log is then marked
+ * as repaired (`PartitionLog.repaired`). After a crash in the middle it is quarantined, and can be repaired again.
+ * Fails if the disk cannot read or write a file.
  */
 export function repairLog(request: RepairRequest, done: Done<RepairOutcome>): void {
   const { disk, dir } = request

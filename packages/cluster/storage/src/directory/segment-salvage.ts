@@ -33,8 +33,9 @@ export interface SalvageRequest {
 }
 
 /**
- * Finds the valid batches of a segment, including those after corrupt data. The checksum of a batch does not cover its offset and its leader epoch,
- * so a batch is skipped if these do not fit the batches around it. Fails if the file cannot be read.
+ * Finds the valid batches of a segment, including those after corrupt data. The checksum of a batch does not cover its
+ * offset and its leader epoch, so a batch is skipped if these do not fit the batches around it. Fails if the file
+ * cannot be read.
  */
 export function findRuns(disk: Disk, request: SalvageRequest, done: Done<readonly BatchRun[]>): void {
   new RunSearch(disk, request, done).walk(0)
@@ -109,7 +110,10 @@ class RunSearch {
     })
   }
 
-  /** The position of the first batch header that may belong to this segment; -1 if there is none. `remaining` is the remaining file size. */
+  /**
+   * The position of the first batch header that may belong to this segment; -1 if there is none. `remaining` is the
+   * remaining file size.
+   */
   private findHeader(bytes: Uint8Array, remaining: number): number {
     const { baseOffset: first, below } = this.request
     const limit = Math.min(below, first + MAX_OFFSETS)

@@ -27,7 +27,9 @@ export class BackgroundWork {
     this.world = world
   }
 
-  /** Call before each step of long work. If it returns false, continue with `enqueue`. Begins a turn if there is none. */
+  /**
+   * Call before each step of long work. If it returns false, continue with `enqueue`. Begins a turn if there is none.
+   */
   mayContinue(): boolean {
     if (!this.isBusy) {
       this.begin(0)

@@ -18,8 +18,8 @@ export interface DiskSpaceOptions {
 }
 
 /**
- * Watches the free space of a directory's disk. `full` is true while less than the reserve is free, or after a write failed for lack of
- * space.
+ * Watches the free space of a directory's disk. `full` is true while less than the reserve is free, or after a write
+ * failed for lack of space.
  */
 export class DiskSpace {
   full = false
@@ -71,8 +71,8 @@ export class DiskSpace {
   }
 
   /**
-   * Runs a change that needs very little space, such as a rename. If the disk is full, releases the reserved space and retries. Throws
-   * `IoError`.
+   * Runs a change that needs very little space, such as a rename. If the disk is full, releases the reserved space and
+   * retries. Throws `IoError`.
    */
   withReserve<T>(change: () => T): T {
     try {
@@ -97,7 +97,9 @@ export class DiskSpace {
     })
   }
 
-  /** The free space at which a full disk accepts records again: a little more than the minimum, plus the reserved space. */
+  /**
+   * The free space at which a full disk accepts records again: a little more than the minimum, plus the reserved space.
+   */
   get neededBytes(): number {
     const { reserved, options } = this
     return options.reserveBytes * HYSTERESIS + (reserved.held ? 0 : reserved.bytes)
@@ -133,7 +135,10 @@ export class DiskSpace {
     done()
   }
 
-  /** Reserves space again. This also proves that writes succeed; free space in `statfs` is not enough, for example with quotas. */
+  /**
+   * Reserves space again. This also proves that writes succeed; free space in `statfs` is not enough, for example with
+   * quotas.
+   */
   private reserve(done: () => void): void {
     this.reserved.create((rejected) => {
       if (rejected === null) this.setFull(false)

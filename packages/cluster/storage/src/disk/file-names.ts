@@ -39,7 +39,10 @@ export const DELETED_SUFFIX = '.deleted'
 /** Suffix of a segment file that is not part of the log yet. Kafka has no such file. */
 export const PROVISIONAL_SUFFIX = '.new'
 
-/** `00000000000000000042.7.log.new`. The number makes the name unique, because a log can restart at the same offset several times. */
+/**
+ * `00000000000000000042.7.log.new`. The number makes the name unique, because a log can restart at the same offset
+ * several times.
+ */
 export function provisionalFileName(baseOffset: number, number: number): string {
   return `${String(baseOffset).padStart(OFFSET_DIGITS, '0')}.${number}.log${PROVISIONAL_SUFFIX}`
 }

@@ -12,8 +12,8 @@ const MAX_SUFFIXES = 8
 const RETRY_MS = 1_000
 
 /**
- * Removes renamed files and directories after a delay, so that reads in progress can finish. While the disk is full they are removed at once.
- * A directory with foreign files is kept; only the files of its log are removed.
+ * Removes renamed files and directories after a delay, so that reads in progress can finish. While the disk is full
+ * they are removed at once. A directory with foreign files is kept; only the files of its log are removed.
  */
 export class FileRemover {
   private readonly world: World
@@ -140,7 +140,9 @@ export class FileRemover {
     if (renamed !== null) this.removeLater([renamed], 0)
   }
 
-  /** Renames a file that is to be removed. Returns its new path, or null if the file does not exist. Throws `IoError`. */
+  /**
+   * Renames a file that is to be removed. Returns its new path, or null if the file does not exist. Throws `IoError`.
+   */
   renameForDeletion(path: string, suffix: string): string | null {
     try {
       this.space.withReserve(() => this.world.disk.renameBlocking(path, path + suffix))

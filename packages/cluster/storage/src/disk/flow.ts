@@ -4,8 +4,8 @@ import { type Done, IoError } from '@millrace/base'
 export type Step = (done: Done<void>) => void
 
 /**
- * Runs `step` for every item, at most `limit` at the same time. After a failure no further step begins, and `done` gets the first error
- * once all running steps complete. Without items `done` is called at once.
+ * Runs `step` for every item, at most `limit` at the same time. After a failure no further step begins, and `done` gets
+ * the first error once all running steps complete. Without items `done` is called at once.
  */
 export function eachLimited<T>(
   items: readonly T[],

@@ -7,8 +7,8 @@ const ENTRY_BYTES = 256
 const LOGGED_AFTER_US = 5_000_000
 
 /**
- * The journal's unwritten entries. They are all in memory, so callers should apply backpressure while there are too many. Appends
- * resume when half of the backlog is written, so that the state does not flap.
+ * The journal's unwritten entries. They are all in memory, so callers should apply backpressure while there are too
+ * many. Appends resume when half of the backlog is written, so that the state does not flap.
  */
 export class JournalBacklog {
   isTooLarge = false

@@ -44,8 +44,8 @@ export interface JournalFilesOptions {
 }
 
 /**
- * The files of a journal: the active one, full ones that a replay may need, and free ones. A full file becomes free once no replay needs
- * it. Free files are overwritten in place, which saves the file system from allocating blocks.
+ * The files of a journal: the active one, full ones that a replay may need, and free ones. A full file becomes free
+ * once no replay needs it. Free files are overwritten in place, which saves the file system from allocating blocks.
  */
 export class JournalFiles {
   /** Whether any file may still hold records from an earlier process. */
@@ -212,8 +212,8 @@ function journalIdText(journalId: Uint8Array): string {
 }
 
 /**
- * Retires the journal of a directory that no longer uses one. First writes a new journal id, so that the old groups are invalid while files
- * are removed.
+ * Retires the journal of a directory that no longer uses one. First writes a new journal id, so that the old groups are
+ * invalid while files are removed.
  */
 export function retireJournal(world: World, path: string, done: Done<void>): void {
   const { disk, random } = world
@@ -226,7 +226,8 @@ export function retireJournal(world: World, path: string, done: Done<void>): voi
 }
 
 /**
- * Removes a journal that is not needed any more. Removes the file with its id last, because journal files without an id are treated as corruption.
+ * Removes a journal that is not needed any more. Removes the file with its id last, because journal files without an id
+ * are treated as corruption.
  */
 export function removeJournal(disk: Disk, path: string, done: Done<void>): void {
   const remove = (name: string, ended: Done<void>): void =>

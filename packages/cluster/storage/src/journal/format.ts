@@ -139,8 +139,8 @@ export function encodeGroupHeader(
 }
 
 /**
- * A CRC over the batches' CRCs and over the header bytes that those do not cover. It protects the whole payload, but reads only the
- * headers.
+ * A CRC over the batches' CRCs and over the header bytes that those do not cover. It protects the whole payload, but
+ * reads only the headers.
  */
 function payloadDigest(payload: readonly Uint8Array[]): number {
   let bytes = 0

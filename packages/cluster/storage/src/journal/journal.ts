@@ -114,7 +114,10 @@ export class Journal {
     trackRetained('the journal', () => retainedBy(this.queue.entries))
   }
 
-  /** Opens the first file. Reuses the files that an earlier journal left in these slots. Call it before any other method. */
+  /**
+   * Opens the first file. Reuses the files that an earlier journal left in these slots. Call it before any other
+   * method.
+   */
   begin(slots: Slots, done: Done<void>): void {
     this.files.adopt(slots, (error) => (error === null ? this.files.roll(done) : done(error)))
   }
@@ -156,7 +159,10 @@ export class Journal {
     this.push({ key, log, generation, ...change, end, ...NO_PAYLOAD, done, isIncomplete: end < log.logStart })
   }
 
-  /** Adds the creation of a log that begins at `offset`. After `done` a replay ignores all earlier entries of the same partition. */
+  /**
+   * Adds the creation of a log that begins at `offset`. After `done` a replay ignores all earlier entries of the same
+   * partition.
+   */
   addCreation(key: Uint8Array, offset: number, done: Done<void>): void {
     if (this.ended) return done(this.endedError())
     this.push({ key, op: 'make', from: offset, end: offset, log: null, generation: 0, done, ...NO_PAYLOAD })
@@ -187,7 +193,9 @@ export class Journal {
     return this.queue.isEmpty && this.writing === null
   }
 
-  /** Writes everything that was added before this call. `done` gets an error after a shortage or a failure of the disk. */
+  /**
+   * Writes everything that was added before this call. `done` gets an error after a shortage or a failure of the disk.
+   */
   flush(done: Done<void>): void {
     if (this.ended) return done(this.endedError())
     if (this.shortage !== null || this.idle) return done(this.shortage)

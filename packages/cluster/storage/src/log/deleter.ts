@@ -96,7 +96,10 @@ export class SegmentDeleter {
     })
   }
 
-  /** Calls `done` once the new log start is on disk: in the checkpoint or, if the disk has no space for one, in the journal. */
+  /**
+   * Calls `done` once the new log start is on disk: in the checkpoint or, if the disk has no space for one, in the
+   * journal.
+   */
   private persistLogStart(done: Done<void>): void {
     const { closed, deps } = this.log
     if (closed || deps.failed !== null) return done(deps.failed)

@@ -28,7 +28,10 @@ export class EarlierProducers {
     return `${this.log.dir}/${EARLIER_PRODUCERS}`
   }
 
-  /** Stores the observer's state below the offset. `done` is called when it is on disk, or the log or its directory is out of service. */
+  /**
+   * Stores the observer's state below the offset. `done` is called when it is on disk, or the log or its directory is
+   * out of service.
+   */
   save(offset: number, done: () => void): void {
     const { log } = this
     const state = this.observer.snapshotBelow?.(offset)

@@ -3,8 +3,8 @@ import { leaderEpoch, nextOffset } from '@millrace/records'
 import type { EpochEnd, EpochStart } from '../types.ts'
 
 /**
- * The leader epochs of a log and the offset at which each begins; both increase strictly. This is a cache of the batch headers. An epoch
- * without records is only in memory, and is not needed after a crash.
+ * The leader epochs of a log and the offset at which each begins; both increase strictly. This is a cache of the batch
+ * headers. An epoch without records is only in memory, and is not needed after a crash.
  */
 export class LeaderEpochCache {
   private readonly starts: EpochStart[]
@@ -78,7 +78,10 @@ export class LeaderEpochCache {
     return starts[next - 1]?.epoch ?? -1
   }
 
-  /** Compares the leader epoch of a batch, which the CRC does not cover, with this history. Null if they agree or the epoch is unknown. */
+  /**
+   * Compares the leader epoch of a batch, which the CRC does not cover, with this history. Null if they agree or the
+   * epoch is unknown.
+   */
   checkBatch(bytes: Uint8Array, at: number): string | null {
     const expected = this.epochAt(nextOffset(bytes, at) - 1)
     const epoch = leaderEpoch(bytes, at)

@@ -29,7 +29,10 @@ export interface LogDeps {
   readonly timestampScanner: MaxTimestampScanner
   readonly scheduler: SyncScheduler
   readonly space: DiskSpace
-  /** Makes appends durable in `fsync` mode, once the directory is open. Null in page-cache mode, where segments are synced instead. */
+  /**
+   * Makes appends durable in `fsync` mode, once the directory is open. Null in page-cache mode, where segments are
+   * synced instead.
+   */
   readonly journal: Journal | null
   /** Appends that are in the journal and not in the segment files yet; null without a journal. */
   readonly writeBuffer: WriteBuffer | null
@@ -48,7 +51,10 @@ export interface LogDeps {
    * because a failed sync must not be retried.
    */
   retryOnExhaustion(step: Step): Step
-  /** Whether a call failed for lack of disk space, file descriptors or memory, so that it may succeed later. Logs the shortage. */
+  /**
+   * Whether a call failed for lack of disk space, file descriptors or memory, so that it may succeed later. Logs the
+   * shortage.
+   */
   isResourceExhausted(error: IoError): boolean
   /** Called when appends that were waiting for the disk can resume. */
   readonly caughtUp: () => void

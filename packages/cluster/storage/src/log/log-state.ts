@@ -166,12 +166,13 @@ export abstract class LogState implements JournaledLog, LogInspection {
   }
 
   /**
-   * Whether a power loss may restore truncated records, because there is no journal and the truncation is not synced. The log must not roll
-   * meanwhile. Otherwise:
+   * Whether a power loss may restore truncated records, because there is no journal and the truncation is not synced.
+   * The log must not roll meanwhile. Otherwise:
    *
    * 1. A segment that ends at 100 is truncated to 80, and gets the records 80 to 99 of a new leader.
    * 2. The log rolls, and the kernel writes the new segment, which begins at 100.
-   * 3. A power loss restores the old records 80 to 99. The new segment follows them without a gap, so the log looks valid.
+   * 3. A power loss restores the old records 80 to 99. The new segment follows them without a gap, so the log looks
+   *    valid.
    */
   get hasUnsyncedTruncation(): boolean {
     return this.deps.journal === null && this.truncation.unsynced !== null

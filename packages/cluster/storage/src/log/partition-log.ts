@@ -31,7 +31,10 @@ import { LogTruncator } from './truncator.ts'
 /** Checking the indexes of this many segments takes a few milliseconds at most, and needs no background work. */
 const FEW_SEGMENTS = 500
 
-/** A partition's log in Kafka's segment files; see {@link PartitionLog} for the contract. It appends, and delegates the other operations. */
+/**
+ * A partition's log in Kafka's segment files; see {@link PartitionLog} for the contract. It appends, and delegates the
+ * other operations.
+ */
 export class SegmentedLog extends LogState implements PartitionLog {
   readonly sync: LogSync
   readonly reader: LogReader
@@ -346,8 +349,8 @@ export class SegmentedLog extends LogState implements PartitionLog {
   }
 
   /**
-   * Creates missing index files. A log may have been copied without them, and older releases did not write empty ones, which Kafka's
-   * tools need.
+   * Creates missing index files. A log may have been copied without them, and older releases did not write empty ones,
+   * which Kafka's tools need.
    */
   private completeIndexes(): void {
     const { active, segments, deps } = this

@@ -99,7 +99,10 @@ export class ProducerSnapshots {
     this.earlier.save(offset, done)
   }
 
-  /** Takes the snapshot of a log that gets no more appends. `done` is called in a later turn, when it is written or has failed. */
+  /**
+   * Takes the snapshot of a log that gets no more appends. `done` is called in a later turn, when it is written or has
+   * failed.
+   */
   takeLast(done: () => void): void {
     if (this.write?.isFinished === false) return this.write.whenFinished(() => this.takeLast(done))
     this.take(this.log.endOffset)

@@ -23,7 +23,9 @@ export interface QuarantineMarker {
   write(done: Done<void>): void
 }
 
-/** Marks the log's directory as quarantined, so that the next startup knows about the damage without reading the log. */
+/**
+ * Marks the log's directory as quarantined, so that the next startup knows about the damage without reading the log.
+ */
 export function markQuarantined(world: World, dir: string, reason: string): QuarantineMarker {
   const replace = replaceSmallFile(world.disk, dir, QUARANTINED, new TextEncoder().encode(reason))
   const mark: QuarantineMarker = {

@@ -239,7 +239,8 @@ export class LogRetention implements RetentionQuery {
     if (!isOld(this.lastTimestamp(segment))) return 'young'
     const { compressed, modifiedMs, newestRecord, size } = segment
     if (!compressed || isOld(modifiedMs)) return 'expired'
-    // The headers are old, but the file was written recently. Check the records themselves, unless the file will be old soon, or is growing.
+    // The headers are old, but the file was written recently. Check the records themselves, unless the file will be old
+    // soon, or is growing.
     if (newestRecord?.size === size)
       return newestRecord.timestamp >= 0 && isOld(newestRecord.timestamp) ? 'expired' : 'young'
     return modifiedMs - largest <= TOLERANCE_MS || nowMs - modifiedMs <= TOLERANCE_MS ? 'young' : 'unread'

@@ -48,7 +48,9 @@ export function writeRuns(
   return [{ segment: active, batches: here.batches }, ...fresh]
 }
 
-/** Divides batches between the active segment (the first run, which may be empty) and new ones. A batch is never split. */
+/**
+ * Divides batches between the active segment (the first run, which may be empty) and new ones. A batch is never split.
+ */
 function planRuns({ active, config, endOffset }: LogState, batches: readonly Uint8Array[], nowMs: number): Run[] {
   let run: Run = { batches: [], bytes: 0, baseOffset: active.baseOffset }
   let next = endOffset

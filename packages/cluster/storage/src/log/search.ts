@@ -108,7 +108,10 @@ export class LogSearch {
     find(false)
   }
 
-  /** The max timestamp of the log. With `exact`, records below the log start are excluded, which requires a scan of the first segment. */
+  /**
+   * The max timestamp of the log. With `exact`, records below the log start are excluded, which requires a scan of the
+   * first segment.
+   */
   private largest(exact: boolean, done: Done<number>): void {
     const { log } = this
     const spansLogStart = (segment: Segment): boolean => exact && segment.baseOffset < log.logStart
@@ -321,7 +324,8 @@ export class LogSearch {
   }
 
   /**
-   * Checks the offset and leader epoch of a batch, which its CRC does not cover. `expected` is the expected offset, or -1 for the first batch.
+   * Checks the offset and leader epoch of a batch, which its CRC does not cover. `expected` is the expected offset, or
+   * -1 for the first batch.
    */
   private checkHeader(bytes: Uint8Array, at: number, expected: number): string | null {
     const base = baseOffset(bytes, at)

@@ -120,7 +120,10 @@ export class SegmentStore implements BufferedLog {
     this.markDirty(this.active)
   }
 
-  /** Drops the buffered appends without writing them. The sizes still include them, until the caller truncates or removes the segment. */
+  /**
+   * Drops the buffered appends without writing them. The sizes still include them, until the caller truncates or
+   * removes the segment.
+   */
   discardBuffered(): void {
     if (this.#buffered.bytes === 0) return
     this.active.setBufferedBytes(0)
@@ -212,8 +215,8 @@ export class SegmentStore implements BufferedLog {
   // Indexes and syncs.
 
   /**
-   * Writes the index entries to their files. First writes buffered appends, because an entry must not point past the end of the log file.
-   * If writing fails, the entries stay in memory.
+   * Writes the index entries to their files. First writes buffered appends, because an entry must not point past the
+   * end of the log file. If writing fails, the entries stay in memory.
    */
   flushIndex(segment: Segment): void {
     const { world } = this.#log.deps
@@ -272,7 +275,9 @@ export class SegmentStore implements BufferedLog {
 
   // Truncation and deletion.
 
-  /** Discards the segments after `last`, and truncates its file. Throws `IoError`, possibly after some of them are gone. */
+  /**
+   * Discards the segments after `last`, and truncates its file. Throws `IoError`, possibly after some of them are gone.
+   */
   truncateFiles(last: Segment, position: number): void {
     // Remove the last segment first, so that a crash never leaves a hole between segments.
     while (this.active !== last) {

@@ -73,7 +73,8 @@ export class LogSync implements SyncTarget {
   }
 
   /**
-   * Call this after a restart of the log. Until the new files are on disk a crash may restore the old ones, so the recovery point is 0.
+   * Call this after a restart of the log. Until the new files are on disk a crash may restore the old ones, so the
+   * recovery point is 0.
    */
   restarted(): void {
     this.log.truncation.markUnsynced('restart')
@@ -224,8 +225,8 @@ export class LogSync implements SyncTarget {
 }
 
 /**
- * Syncs the changed index files of a segment. This must happen before its records are treated as synced, because startup trusts their entries.
- * `withRetry` can retry opening a file.
+ * Syncs the changed index files of a segment. This must happen before its records are treated as synced, because
+ * startup trusts their entries. `withRetry` can retry opening a file.
  */
 export function syncIndexes(
   disk: Disk,

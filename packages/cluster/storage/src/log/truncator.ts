@@ -9,15 +9,16 @@ import type { LogReader } from './reader.ts'
 import type { LogSync } from './sync.ts'
 
 /**
- * Shortens a log at its end. Memory changes within the call. So do the files, unless startup may expect them to be longer:
+ * Shortens a log at its end. Memory changes within the call. So do the files, unless startup may expect them to be
+ * longer:
  *
  * 1. A checkpoint has the recovery point 100.
  * 2. The files are truncated to 80, and the process dies before the journal has that.
  * 3. Startup finds a log that ends below its recovery point, and quarantines it.
  *
- * Such a truncation is *delayed*. The log continues in provisional segments (`.new`), which startup removes, and the files are truncated
- * once the journal has the truncation. After a crash either all files match the recovery point, or the journal has the truncation and every
- * durable append since. `TruncationState` has the phases.
+ * Such a truncation is *delayed*. The log continues in provisional segments (`.new`), which startup removes, and the
+ * files are truncated once the journal has the truncation. After a crash either all files match the recovery point, or
+ * the journal has the truncation and every durable append since. `TruncationState` has the phases.
  *
  * A truncation is also delayed if it removes many segments, or if a resource shortage interrupts it.
  */
@@ -158,7 +159,10 @@ export class LogTruncator {
     this.reader.clearPositions()
   }
 
-  /** Begins a delayed truncation: replaces the segments from number `from` on by an empty, provisional one. Throws `IoError`. */
+  /**
+   * Begins a delayed truncation: replaces the segments from number `from` on by an empty, provisional one. Throws
+   * `IoError`.
+   */
   private replaceFrom(from: number, base: number): void {
     const { store, truncation, logStart } = this.log
     this.runOrGoOffline(() => {
@@ -223,7 +227,10 @@ export class LogTruncator {
     return sequence === this.lastSequence && this.log.truncation.isDelayed && this.log.isUsable
   }
 
-  /** Truncates, removes and renames the files. May be retried after a failure, and continues in later turns if many segments are gone. */
+  /**
+   * Truncates, removes and renames the files. May be retried after a failure, and continues in later turns if many
+   * segments are gone.
+   */
   private applyToFiles(sequence: number): void {
     const { store, offsets, truncation, deps } = this.log
     const { phase } = truncation

@@ -27,8 +27,8 @@ export interface WalkEnd {
 }
 
 /**
- * Called for each batch. Its header is at `at` in `bytes`; the records follow only if the batch is small. `position` is its place in the
- * file. Return false to stop before this batch.
+ * Called for each batch. Its header is at `at` in `bytes`; the records follow only if the batch is small. `position` is
+ * its place in the file. Return false to stop before this batch.
  */
 export type VisitBatch = (bytes: Uint8Array, at: number, position: number, size: number) => boolean
 
@@ -41,7 +41,10 @@ export interface WalkRequest {
   readonly visit: VisitBatch
 }
 
-/** Describes what is wrong with the batch header at `at`, or returns null. `remaining` is the number of bytes to the end of the range. */
+/**
+ * Describes what is wrong with the batch header at `at`, or returns null. `remaining` is the number of bytes to the end
+ * of the range.
+ */
 export function headerProblem(bytes: Uint8Array, at: number, remaining: number): string | null {
   if (remaining < BATCH_HEADER_BYTES) return 'the file ends inside a batch'
   const size = wholeBatchBytes(bytes, at)

@@ -28,7 +28,10 @@ export interface DirListing {
   readonly snapshots: readonly SnapshotName[]
   /** Names of deleted files that an earlier process left. */
   readonly leftovers: readonly string[]
-  /** Names of files that never became part of the log. They are renamed before removal, because the same names may be used again. */
+  /**
+   * Names of files that never became part of the log. They are renamed before removal, because the same names may be
+   * used again.
+   */
   readonly provisional: readonly string[]
   /** Base offsets of compacted segments that were replacing others when the process exited. */
   readonly swaps: readonly number[]

@@ -3,8 +3,9 @@ import { tryIo } from '../disk/flow.ts'
 import { IndexTable } from './index-table.ts'
 
 /**
- * One index of a segment: the entries in its file, and newer ones that are only in memory. Entries are written to the file from time to
- * time, so that the index of a large segment needs little memory. Code that loads the file must check it, and rebuild it if it is damaged.
+ * One index of a segment: the entries in its file, and newer ones that are only in memory. Entries are written to the
+ * file from time to time, so that the index of a large segment needs little memory. Code that loads the file must check
+ * it, and rebuild it if it is damaged.
  */
 export class IndexFile {
   readonly path: string
@@ -25,7 +26,10 @@ export class IndexFile {
    */
   private torn = false
 
-  /** `bytes` is the size of the file, or null if it is missing. A missing file, or one of an invalid size, is rebuilt from the log. */
+  /**
+   * `bytes` is the size of the file, or null if it is missing. A missing file, or one of an invalid size, is rebuilt
+   * from the log.
+   */
   constructor(path: string, entryBytes: number, bytes: number | null) {
     this.path = path
     this.entryBytes = entryBytes

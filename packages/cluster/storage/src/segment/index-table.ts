@@ -81,8 +81,8 @@ export function pushTimeEntry(table: IndexTable, timestamp: number, relativeOffs
 }
 
 /**
- * Whether offsets and positions increase and fit into a log file of `size` bytes. Position 0 is invalid, because the first batch of a
- * segment never has an entry. A power loss can leave zeros where an entry was not synced.
+ * Whether offsets and positions increase and fit into a log file of `size` bytes. Position 0 is invalid, because the
+ * first batch of a segment never has an entry. A power loss can leave zeros where an entry was not synced.
  */
 export function isOffsetTable(table: IndexTable, size: number): boolean {
   let offset = -1

@@ -55,8 +55,8 @@ export interface ReadRequest {
 }
 
 /**
- * Passes all batches of a segment to a visitor, in short turns. Fails with `CorruptLogError` if the segment is damaged, and with ECLOSED if
- * `alive` returns false.
+ * Passes all batches of a segment to a visitor, in short turns. Fails with `CorruptLogError` if the segment is damaged,
+ * and with ECLOSED if `alive` returns false.
  */
 export function visitBatches(request: ReadRequest, done: Done<void>): void {
   const { disk = request.world.disk } = request

@@ -16,7 +16,10 @@ export class UnreadableError extends CorruptLogError {
   }
 }
 
-/** Fills `into` with bytes that a segment must have. Fails with {@link UnreadableError}, or with an error unrelated to the file, such as a shortage. */
+/**
+ * Fills `into` with bytes that a segment must have. Fails with {@link UnreadableError}, or with an error unrelated to
+ * the file, such as a shortage.
+ */
 export function readSegment(file: Pick<File, 'path' | 'read'>, at: number, into: Uint8Array, done: Done<void>): void {
   const attempt = (isLast: boolean): void =>
     file.read(at, into, (error, count) => {

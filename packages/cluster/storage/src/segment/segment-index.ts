@@ -20,7 +20,9 @@ const MIN_ENTRIES = 8
 /** The most index entries that can be missing from the files of a synced segment. This holds for every release. */
 const MAX_UNWRITTEN_ENTRIES = 1024
 
-/** The start of a search: the batch at `position` ends with `lastOffset`, which is -1 for the beginning of the segment. */
+/**
+ * The start of a search: the batch at `position` ends with `lastOffset`, which is -1 for the beginning of the segment.
+ */
 export interface IndexedPosition {
   readonly position: number
   /** The batch's last offset, relative to the segment's base offset. */
@@ -38,8 +40,9 @@ export interface IndexedBatch {
 }
 
 /**
- * The sparse indexes of one segment, with the same entries as in Apache Kafka. When more bytes than the interval were written since the
- * last entry, the next batch gets an entry in both: (last offset, position of the batch) and (max timestamp so far, its offset).
+ * The sparse indexes of one segment, with the same entries as in Apache Kafka. When more bytes than the interval were
+ * written since the last entry, the next batch gets an entry in both: (last offset, position of the batch) and (max
+ * timestamp so far, its offset).
  */
 export class SegmentIndex {
   readonly offsets: IndexFile
@@ -203,8 +206,8 @@ export class SegmentIndex {
   }
 
   /**
-   * Marks both files for the next sync. An earlier process may have changed them and died before it synced them, and then a power loss would
-   * restore their old content.
+   * Marks both files for the next sync. An earlier process may have changed them and died before it synced them, and
+   * then a power loss would restore their old content.
    */
   markDirty(): void {
     this.offsets.markDirty()

@@ -66,8 +66,8 @@ export interface IndexedEnd extends BatchBoundary {
 }
 
 /**
- * One segment: a log file and its indexes. At first only its name and size are known. It is `loaded` once the state for further appends has
- * been read, too.
+ * One segment: a log file and its indexes. At first only its name and size are known. It is `loaded` once the state for
+ * further appends has been read, too.
  */
 export class Segment implements FileOwner {
   readonly baseOffset: number
@@ -104,7 +104,10 @@ export class Segment implements FileOwner {
   /** The result of `readLastTimestamp`; null until it has succeeded. */
   lastTimestamp: number | null = null
   private indexedTimestamp: { readonly timestamp: number; readonly version: number } | null = null
-  /** The largest record timestamp, found when the segment had `size` bytes; null until `MaxTimestampScanner` has read it. */
+  /**
+   * The largest record timestamp, found when the segment had `size` bytes; null until `MaxTimestampScanner` has read
+   * it.
+   */
   newestRecord: { readonly timestamp: number; readonly size: number } | null = null
   /** The max timestamp of the first batch, from which the segment's age is measured; -1 for none. */
   firstTimestamp = -1
@@ -175,8 +178,8 @@ export class Segment implements FileOwner {
   }
 
   /**
-   * Whether the log must roll before `incoming`: the active segment would become too large, is too old, has a full index, or cannot hold
-   * the offset. Its age is measured by record timestamps, or by wall time if there are none.
+   * Whether the log must roll before `incoming`: the active segment would become too large, is too old, has a full
+   * index, or cannot hold the offset. Its age is measured by record timestamps, or by wall time if there are none.
    */
   shouldRoll(config: LogConfig, incoming: RollParams, nowMs: number): boolean {
     if (!this.canHold(incoming.lastOffset, incoming.bytes))
@@ -349,8 +352,8 @@ export class Segment implements FileOwner {
   }
 
   /**
-   * Finds the position at which recovery must begin to check everything from `offset` on. Truncates the indexes there; the check adds the
-   * later entries again. Throws `IoError`.
+   * Finds the position at which recovery must begin to check everything from `offset` on. Truncates the indexes there;
+   * the check adds the later entries again. Throws `IoError`.
    */
   resumeAt(deps: SegmentDeps, offset: number): BatchBoundary {
     const file = deps.files.getBlocking(this)
@@ -551,7 +554,10 @@ export interface SegmentDeps {
   readonly indexIntervalBytes: number
 }
 
-/** Reads the batches of a segment in the background. Retries if the file cannot be opened: a provisional one may have been renamed. */
+/**
+ * Reads the batches of a segment in the background. Retries if the file cannot be opened: a provisional one may have
+ * been renamed.
+ */
 export function walkSegment(
   disk: Disk,
   segment: Segment,

@@ -60,9 +60,10 @@ export interface Chunk {
 }
 
 /**
- * Keeps the recent appends of all logs of a directory in memory, so that reads at the end of a log need no disk. The bytes are copied into
- * slabs, which are reused. Keeping the network buffers instead would cause many full garbage collections. Readers borrow large appends, and
- * get copies of small ones. The oldest append of any log is removed first.
+ * Keeps the recent appends of all logs of a directory in memory, so that reads at the end of a log need no disk. The
+ * bytes are copied into slabs, which are reused. Keeping the network buffers instead would cause many full garbage
+ * collections. Readers borrow large appends, and get copies of small ones. The oldest append of any log is removed
+ * first.
  */
 export class TailCache {
   private readonly limitBytes: number
@@ -239,7 +240,10 @@ export class LogTail {
     else if (this.chunks.length > 0) this.clear()
   }
 
-  /** Adds an append and returns its copy, or null if it is larger than the whole cache. `endOffset` is the offset after the last batch. */
+  /**
+   * Adds an append and returns its copy, or null if it is larger than the whole cache. `endOffset` is the offset after
+   * the last batch.
+   */
   add(batches: readonly Uint8Array[], baseOffset: number, endOffset: number): Chunk | null {
     const chunk = this.cache.add(this, batches, baseOffset, endOffset)
     if (chunk === null) this.clear()

@@ -26,7 +26,10 @@ export interface Read {
   readonly all: readonly { readonly offset: number; readonly timestamp: number }[]
 }
 
-/** Reads a log from its start as librdkafka and Kafka's consumer do with `isolation.level=read_committed`, and fails where they would. */
+/**
+ * Reads a log from its start as librdkafka and Kafka's consumer do with `isolation.level=read_committed`, and fails
+ * where they would.
+ */
 export function readLikeClients(world: SimWorld, log: PartitionLog, maxBytes: number): Read {
   const observer = log.observer as ProducerObserver
   const aborted = observer.abortedWithin(log.logStart, log.endOffset).toSorted((a, b) => a.firstOffset - b.firstOffset)

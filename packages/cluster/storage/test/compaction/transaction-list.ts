@@ -23,7 +23,9 @@ export interface ProducerObserver extends BatchObserver {
   lastBatchOf(producerId: number): number | null
 }
 
-/** A simple model of the broker's observer: a list of all batches with a producer, from which it computes everything. */
+/**
+ * A simple model of the broker's observer: a list of all batches with a producer, from which it computes everything.
+ */
 export class TransactionList implements ProducerObserver {
   firstOpenOffset = Infinity
   private entries: Entry[] = []

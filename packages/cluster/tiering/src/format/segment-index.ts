@@ -27,7 +27,10 @@ export interface AbortedRange {
   readonly lastOffset: number
 }
 
-/** The index of a segment object, or of some of its blocks. It is searched in its stored form, so loading it creates no objects. */
+/**
+ * The index of a segment object, or of some of its blocks. It is searched in its stored form, so loading it creates no
+ * objects.
+ */
 export class SegmentIndex {
   private readonly start: Boundary
   private readonly blockTable: Uint8Array

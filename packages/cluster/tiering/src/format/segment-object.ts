@@ -63,7 +63,9 @@ export class SegmentObjectWriter {
     for (const part of parts) for (let at = 0; at < part.length;) at = this.fillBlock(part, at)
   }
 
-  /** Returns the bytes that end the object. `aborted` must include every aborted transaction that overlaps the batches. */
+  /**
+   * Returns the bytes that end the object. `aborted` must include every aborted transaction that overlaps the batches.
+   */
   finish(aborted: readonly AbortedRange[]): { trailer: Uint8Array; segment: SegmentFields } {
     const { blocks, identity, bytes } = this
     const last = blocks.at(-1)

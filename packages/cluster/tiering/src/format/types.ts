@@ -37,7 +37,10 @@ export interface ManifestPage extends RemoteSpan {
   readonly segments: number
 }
 
-/** The segments of a partition in the order of their offsets: first those of `pages`, then `segments`. They never overlap. */
+/**
+ * The segments of a partition in the order of their offsets: first those of `pages`, then `segments`. They never
+ * overlap.
+ */
 export interface Manifest extends TieredPartition {
   readonly leaderEpoch: number
   readonly version: number

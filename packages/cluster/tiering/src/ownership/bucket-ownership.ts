@@ -252,8 +252,8 @@ export class BucketOwnership {
   }
 
   /**
-   * Grants the lease without a write, and returns true, if another broker has just written the heartbeat. A second check
-   * follows soon, and writes only if no broker has recorded a later generation meanwhile.
+   * Grants the lease without a write, and returns true, if another broker has just written the heartbeat. A second
+   * check follows soon, and writes only if no broker has recorded a later generation meanwhile.
    */
   private shareHeartbeat(listed: Confirmation, heartbeat: Heartbeat): boolean {
     const { image, world, leaseMs } = this.deps

@@ -56,7 +56,9 @@ export type BrokerCall<Calls extends Record<keyof Calls, (request: never) => Pro
   request: Parameters<Calls[Method]>[0],
 ) => ReturnType<Calls[Method]>
 
-/** The oldest heads of a partition that restore points refer to. Their objects, and those of all later heads, must stay. */
+/**
+ * The oldest heads of a partition that restore points refer to. Their objects, and those of all later heads, must stay.
+ */
 export interface KeptHeads {
   readonly topicId: Uuid
   readonly partition: number

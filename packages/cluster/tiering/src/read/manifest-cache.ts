@@ -42,7 +42,9 @@ export class ManifestCache {
     this.cache.get({ key, range: null, decode: (bytes) => decodePage(bytes, key) }, done as Done<Listing>)
   }
 
-  /** Adds a manifest or page that this broker has written, so that readers need not download it before it is replaced. */
+  /**
+   * Adds a manifest or page that this broker has written, so that readers need not download it before it is replaced.
+   */
   put(partition: TieredPartition, name: string, written: Listing): void {
     this.cache.put(objectKey(partition, name), written)
   }

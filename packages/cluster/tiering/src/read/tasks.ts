@@ -1,6 +1,9 @@
 import { type Done, type Draw, IoError, LIMITS, type Timer, type Timers } from '@millrace/base'
 
-/** A sequence of asynchronous calls, written without promises so that the simulator can schedule it. A failed call throws its `IoError`. */
+/**
+ * A sequence of asynchronous calls, written without promises so that the simulator can schedule it. A failed call
+ * throws its `IoError`.
+ */
 export type Task<T> = Generator<(done: Done<unknown>) => void, T, unknown>
 
 /** Waits for a callback-style call, which may complete synchronously. */

@@ -139,7 +139,10 @@ function findManifests(objects: readonly Stored[], known: KnownPartition): reado
   )
 }
 
-/** Whether the object can have been committed after the snapshot. Other objects count only if the snapshot's head refers to them. */
+/**
+ * Whether the object can have been committed after the snapshot. Other objects count only if the snapshot's head refers
+ * to them.
+ */
 function isNewer({ leaderEpoch, version }: ParsedName, known: KnownPartition): boolean {
   return leaderEpoch >= known.leaderEpoch && version > (known.head?.version ?? 0)
 }

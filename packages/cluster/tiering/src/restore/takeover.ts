@@ -91,7 +91,10 @@ export class Takeover {
     return owner
   }
 
-  /** Rejects if another cluster was restored after this one's first claim. The heads of the earlier attempt are then outdated. */
+  /**
+   * Rejects if another cluster was restored after this one's first claim. The heads of the earlier attempt are then
+   * outdated.
+   */
   private async checkNotOvertaken(): Promise<void> {
     const { bucket, token } = this.deps
     const first = (await bucket.owners()).find((owner) => owner.token === token)

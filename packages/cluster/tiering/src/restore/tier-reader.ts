@@ -14,7 +14,10 @@ export interface TierChunk {
   readonly aborted: readonly AbortedRange[]
 }
 
-/** Reads and verifies the segments of a head, from about its start offset on. Rejects with `IoError` if an object is missing or corrupt. */
+/**
+ * Reads and verifies the segments of a head, from about its start offset on. Rejects with `IoError` if an object is
+ * missing or corrupt.
+ */
 export async function* readTier(bucket: Bucket, partition: TieredPartition, head: TierHead): AsyncIterable<TierChunk> {
   for await (const segment of listSegments(bucket, partition, head)) {
     if (segment.endOffset <= head.startOffset) continue

@@ -6,13 +6,19 @@ import { perform, type Job, type Task } from './task.ts'
 /** Object counts, by topic ID and partition number. */
 type Counts = Map<Uuid, (number | undefined)[]>
 
-/** The number of objects under a partition's prefix, according to a listing that began at `listedUs`. Null if they were not counted. */
+/**
+ * The number of objects under a partition's prefix, according to a listing that began at `listedUs`. Null if they were
+ * not counted.
+ */
 export interface PrefixCount {
   readonly objects: number | null
   readonly listedUs: number
 }
 
-/** Counts the objects of all partitions with one listing, so that the sweeps of a broker's idle partitions need no requests of their own. */
+/**
+ * Counts the objects of all partitions with one listing, so that the sweeps of a broker's idle partitions need no
+ * requests of their own.
+ */
 export class Inventory implements Job {
   readonly action = 'count the objects in remote storage'
   private readonly clock: Pick<Clock, 'monotonicUs'>

@@ -257,7 +257,8 @@ export function* abortUploads(prefix: string, ageMs: number): Task<IoError | nul
  * It is not enough that the sweeper's head does not refer to the object:
  * 1. The leader of epoch 4 begins a sweep with head version 7, and its process is paused.
  * 2. The leader of epoch 5 uploads a segment for version 8, commits it, and deletes its local copy.
- * 3. The former leader resumes and lists the segment, which version 7 lacks. It would remove the only copy of these records.
+ * 3. The former leader resumes and lists the segment, which version 7 lacks. It would remove the only copy of these
+ *    records.
  */
 function isPast(name: string, current: ObjectOrigin): boolean {
   const origin = parseObjectName(name)

@@ -14,7 +14,10 @@ import { totalSpanBytes, decodeManifest, decodePage, objectKey, type RemoteSegme
 import type { TotalRetention } from '../../src/upload/leader-partition.ts'
 import { check, expiredEnd, ModelLeader, type ModelWorld, PARTITION, SWEEP_US } from './model-leader.ts'
 
-/** Successive leaders of one partition, a model of the controller, and a faulty bucket. It throws if an invariant is violated. */
+/**
+ * Successive leaders of one partition, a model of the controller, and a faulty bucket. It throws if an invariant is
+ * violated.
+ */
 export class ModelCluster implements ModelWorld {
   readonly random: Random
   readonly draw: Draw

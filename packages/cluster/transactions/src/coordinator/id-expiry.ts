@@ -10,7 +10,10 @@ interface TimedDecision {
   record(record: TransactionRecord): void
 }
 
-/** Removes the transactional ids that have expired. A check of many ids takes several ticks, and stays due until it is finished. */
+/**
+ * Removes the transactional ids that have expired. A check of many ids takes several ticks, and stays due until it is
+ * finished.
+ */
 export class IdExpiry {
   dueMs = 0
   private readonly config: TransactionsConfig

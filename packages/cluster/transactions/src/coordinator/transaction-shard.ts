@@ -72,8 +72,8 @@ export function createTransactionShard(config: TransactionsConfig, host: Transac
  * | PrepareAbort   | CompleteAbort                 | the same, for an abort by the client or by a timeout   |
  * | Complete…      | Ongoing, Empty                | all markers are committed                              |
  *
- * A transaction that is aborted without its producer (timeout, or another instance with the same id) always bumps the epoch, so that the old producer
- * can write nothing more. After a timeout it gets the new epoch when it asks.
+ * A transaction that is aborted without its producer (timeout, or another instance with the same id) always bumps the
+ * epoch, so that the old producer can write nothing more. After a timeout it gets the new epoch when it asks.
  */
 class Shard implements TransactionShard {
   private readonly config: TransactionsConfig
@@ -376,7 +376,8 @@ class Shard implements TransactionShard {
   /**
    * Markers are written once the decision is committed, and only if the state is still the same. Otherwise:
    *
-   * 1. The markers of a commit are slow, so a tick requests them again. That request waits for the records of other ids.
+   * 1. The markers of a commit are slow, so a tick requests them again. That request waits for the records of other
+   *    ids.
    * 2. The first markers arrive. The transaction completes, and the producer begins its next one in the same epoch.
    * 3. The second markers are written, and commit a part of the next transaction.
    */

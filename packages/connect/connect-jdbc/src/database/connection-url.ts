@@ -48,7 +48,10 @@ const PASSWORD = /(?<=^\/\/[^/?@:[]*:)(?!\d*(?:[/?]|$))[^@/?]*[/?][^@]*(?=@)/
 /** Matches the load balancing and failover modes that JDBC drivers accept before the host list. */
 const SHARED = /^(?:loadbalance|replication|failover|sequential|aurora|load-balance-read):(?=\/\/)/i
 
-/** Reads a JDBC URL, such as `jdbc:postgresql://localhost/shop?user=ada`, or the same without `jdbc:`. Throws an error that describes the problem. */
+/**
+ * Reads a JDBC URL, such as `jdbc:postgresql://localhost/shop?user=ada`, or the same without `jdbc:`. Throws an error
+ * that describes the problem.
+ */
 export function parseConnectionUrl(given: string, credentials: Credentials = {}): Address {
   const url = given.trim().replace(/^jdbc:/i, '')
   const file = /^sqlite:(?:\/\/(?=\/))?(.*)$/i.exec(url)?.[1]

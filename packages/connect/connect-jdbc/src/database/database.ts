@@ -262,7 +262,10 @@ export async function inTransaction<T>(database: Database, work: () => Promise<T
  */
 export class RolledBackError extends Error {}
 
-/** Runs a part of a transaction in a savepoint, and rolls back only this part if it fails. Throws `RolledBackError` if that is impossible. */
+/**
+ * Runs a part of a transaction in a savepoint, and rolls back only this part if it fails. Throws `RolledBackError` if
+ * that is impossible.
+ */
 export async function inSavepoint(database: Database, work: () => Promise<void>): Promise<void> {
   await database.execute('SAVEPOINT part')
   try {

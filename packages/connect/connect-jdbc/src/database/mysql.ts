@@ -90,7 +90,8 @@ class MysqlDatabase implements Database {
           ...(tls.ca !== undefined && { ca: tls.ca }),
         },
       }),
-      // Disabled by default, as in the JDBC driver: the key could come from a man in the middle, who would learn the password.
+      // Disabled by default, as in the JDBC driver: the key could come from a man in the middle, who would learn the
+      // password.
       allowPublicKeyRetrieval: isTrue(parameters, 'allowPublicKeyRetrieval') === true,
       charset: 'utf8mb4',
       connectTimeout: 30_000,

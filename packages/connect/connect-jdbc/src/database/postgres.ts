@@ -267,7 +267,10 @@ const TABLE_KINDS: Readonly<Record<string, readonly string[]>> = {
 }
 
 interface TypeRow {
-  /** The type without its length. A cast to `varchar(3)` would truncate a longer string, whereas the column itself rejects it. */
+  /**
+   * The type without its length. A cast to `varchar(3)` would truncate a longer string, whereas the column itself
+   * rejects it.
+   */
   readonly type: string
   readonly name: string
   readonly modifier: string

@@ -16,7 +16,10 @@ import {
 } from './sink-config.ts'
 import { JdbcVerifier } from './verifier.ts'
 
-/** Writes topics into tables of PostgreSQL, MySQL, MariaDB and SQLite. It understands the settings of Confluent's and Debezium's JDBC sinks. */
+/**
+ * Writes topics into tables of PostgreSQL, MySQL, MariaDB and SQLite. It understands the settings of Confluent's and
+ * Debezium's JDBC sinks.
+ */
 export const jdbcSink: SinkConnector<typeof SINK_KEYS> = {
   kind: 'sink',
   name: 'jdbc-sink',

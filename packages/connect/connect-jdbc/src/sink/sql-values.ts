@@ -127,7 +127,10 @@ function instantText({ kind }: Column, zone: string): (instant: Instant) => stri
   return (instant) => dateTimeText(instant, zone)
 }
 
-/** A string with an offset, such as `2024-02-12T10:11:12Z`, is an instant. Other strings are left to the database to parse. */
+/**
+ * A string with an offset, such as `2024-02-12T10:11:12Z`, is an instant. Other strings are left to the database to
+ * parse.
+ */
 function plainTime(column: Column, zone: string): Convert {
   const write = instantText(column, zone)
   const ofNumber = numberOfTime(column, zone)

@@ -12,7 +12,10 @@ import { isIncrementingMode, isTimestampMode, SOURCE_KEYS, type SourceConfig, so
 import { selectTables, missingTables, tablesOfTask, taskTables } from './table-filter.ts'
 import { TableReader } from './table-reader.ts'
 
-/** Reads tables of PostgreSQL, MySQL, MariaDB and SQLite by query. Its settings and offsets are those of Confluent's JDBC source. */
+/**
+ * Reads tables of PostgreSQL, MySQL, MariaDB and SQLite by query. Its settings and offsets are those of Confluent's
+ * JDBC source.
+ */
 export const jdbcSource: SourceConnector<typeof SOURCE_KEYS> = {
   kind: 'source',
   name: 'jdbc-source',

@@ -20,7 +20,10 @@ export interface Start {
 
 export const BEGINNING: Position = { number: null, time: null }
 
-/** The source partition of a table or query. Partitions and offsets have the format of the Java connector, so that either can resume from the other. */
+/**
+ * The source partition of a table or query. Partitions and offsets have the format of the Java connector, so that
+ * either can resume from the other.
+ */
 export function toSourcePartition(selection: Selection, isBulk: boolean): SourceMap {
   if (!isTable(selection)) return { query: 'query' }
   return isBulk ? { table: selection.name } : { protocol: '1', table: plainName(selection) }

@@ -99,7 +99,10 @@ export class TableReader {
     return this.lastHint
   }
 
-  /** The source partition and the position at which the table begins, so that a restart before the first row resumes there. */
+  /**
+   * The source partition and the position at which the table begins, so that a restart before the first row resumes
+   * there.
+   */
   get start(): SourcePosition {
     return { sourcePartition: toSourcePartition(this.selection, false), sourceOffset: this.offset }
   }

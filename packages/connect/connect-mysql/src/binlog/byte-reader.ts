@@ -1,6 +1,8 @@
 import { narrowInteger } from '@millrace/cdc'
 
-/** Reads numbers and strings in MySQL's binary formats sequentially. Throws a `RangeError` if the input is truncated. */
+/**
+ * Reads numbers and strings in MySQL's binary formats sequentially. Throws a `RangeError` if the input is truncated.
+ */
 export class ByteReader {
   readonly bytes: Buffer
   offset: number

@@ -32,7 +32,10 @@ export interface ServerCharsets {
   readonly standard: string
 }
 
-/** The character sets of a server. Single-byte sets are decoded with tables from the server itself, so that a value reads the same as in a query. */
+/**
+ * The character sets of a server. Single-byte sets are decoded with tables from the server itself, so that a value
+ * reads the same as in a query.
+ */
 export class Charsets {
   private readonly decodings = new Map<string, Decode>([
     ['utf8', utf8],

@@ -17,7 +17,10 @@ const ZSTD = 0
 const HEADER_BYTES = 19
 const SIZE_AT = 9
 
-/** The events of a compressed MySQL transaction (`binlog_transaction_compression`). They are decompressed as a stream, to bound memory. */
+/**
+ * The events of a compressed MySQL transaction (`binlog_transaction_compression`). They are decompressed as a stream,
+ * to bound memory.
+ */
 export async function* payloadEvents(payload: Buffer): AsyncGenerator<Buffer, void, void> {
   const from = new ByteReader(payload)
   let type = ZSTD

@@ -41,7 +41,10 @@ const DUMP_ERROR = 1236
 const MISSING =
   /purged|could not find|not in the master's binlog|too old|more GTIDs|impossible position|position > file size/i
 
-/** Streams the server's binlog events indefinitely, in the batches in which they arrive. Closes the connection when it finishes. */
+/**
+ * Streams the server's binlog events indefinitely, in the batches in which they arrive. Closes the connection when it
+ * finishes.
+ */
 export async function* dump(
   database: Database,
   start: DumpStart,

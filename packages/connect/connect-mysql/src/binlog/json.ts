@@ -2,7 +2,10 @@ import { ByteReader } from './byte-reader.ts'
 import { decimalReader } from './decimal.ts'
 import { TYPE } from './table-map.ts'
 
-/** A JSON value whose numbers keep all their digits: the text of a scalar, an array, or an object in MySQL's order of keys. */
+/**
+ * A JSON value whose numbers keep all their digits: the text of a scalar, an array, or an object in MySQL's order of
+ * keys.
+ */
 export type JsonNode = string | JsonNode[] | Map<string, JsonNode>
 
 const SMALL_OBJECT = 0
@@ -48,7 +51,10 @@ export function comparedJson(text: string): string {
     .replaceAll(QUERIED_BYTES, (_all, base64: string) => `"${base64.replaceAll('\\n', '')}"`)
 }
 
-/** The index of the quote that closes a string. A regular expression would need a stack entry for each character of a long one. */
+/**
+ * The index of the quote that closes a string. A regular expression would need a stack entry for each character of a
+ * long one.
+ */
 function endOfString(text: string, from: number): number {
   for (let end = text.indexOf('"', from); ; end = text.indexOf('"', end + 1)) {
     let backslashes = 0

@@ -12,8 +12,9 @@ export function commandPacket(payload: Buffer): Buffer {
 }
 
 /**
- * The packets that the server sends, without their headers. The socket is read only while the caller waits for more, which applies backpressure to the
- * server. Returns when the server closes the connection, and throws on an idle timeout.
+ * The packets that the server sends, without their headers. The socket is read only while the caller waits for more,
+ * which applies backpressure to the server. Returns when the server closes the connection, and throws on an idle
+ * timeout.
  */
 export async function* packets(socket: Duplex, idleTimeoutMs: number): AsyncGenerator<readonly Buffer[], void, void> {
   const buffer = new PacketBuffer()

@@ -13,8 +13,9 @@ interface Skipped {
 const NOTHING: Skipped = { event: 0, row: 0, rows: 0 }
 
 /**
- * Tracks the binlog position to resume from after a restart. The server can only resend whole transactions, so a position within one counts the processed
- * events and rows, and the cursor determines what to skip when they are replayed.
+ * Tracks the binlog position to resume from after a restart. The server can only resend whole transactions, so a
+ * position within one counts the processed events and rows, and the cursor determines what to skip when they are
+ * replayed.
  */
 export class LogCursor {
   /** The position after the last delivered row or completed transaction. */

@@ -9,7 +9,10 @@ export async function currentPosition(database: Database): Promise<BinlogPositio
   return startPosition(file, position, await gtidsAt(database, { file, position, executed }))
 }
 
-/** Like `currentPosition`, but cheap, because MariaDB need not search its file. The GTIDs may be a little ahead of the position. */
+/**
+ * Like `currentPosition`, but cheap, because MariaDB need not search its file. The GTIDs may be a little ahead of the
+ * position.
+ */
 export async function loggedEnd(database: Database): Promise<BinlogPosition> {
   if (!database.isMariaDb) return currentPosition(database)
   const { File: file, Position: position } = await logStatus(database)

@@ -1,4 +1,5 @@
-// A server writes a transaction into the binlog before other sessions can see it. In between it may sync a disk, or wait for a semi-synchronous replica.
+// A server writes a transaction into the binlog before other sessions can see it. In between it may sync a disk, or
+// wait for a semi-synchronous replica.
 import { type Logger, pause } from '@millrace/connect'
 import { type BinlogPosition, isReached, startPosition } from '../binlog/position.ts'
 import type { Database } from './connection.ts'

@@ -42,8 +42,8 @@ export interface SnapshotDeps extends RowsDeps {
 const SECOND = 1_000_000
 
 /**
- * Reads all rows as of one binlog position. The tables are locked only until the position is known and a transaction has its consistent read view;
- * then writes continue.
+ * Reads all rows as of one binlog position. The tables are locked only until the position is known and a transaction
+ * has its consistent read view; then writes continue.
  */
 export class Snapshot {
   /** Where streaming starts; null until the snapshot has begun. */

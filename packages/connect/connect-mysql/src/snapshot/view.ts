@@ -19,7 +19,10 @@ export interface ViewOptions {
   readonly isLocked: boolean
 }
 
-/** A transaction that sees all changes up to a position of the binlog. In MySQL without locks it can also see some later ones. */
+/**
+ * A transaction that sees all changes up to a position of the binlog. In MySQL without locks it can also see some later
+ * ones.
+ */
 export interface View extends AsyncDisposable {
   readonly database: Database
   readonly position: BinlogPosition

@@ -44,7 +44,10 @@ export function createdShape(parts: readonly (readonly Token[])[], charset: stri
   return { columns: columns.map((column) => ({ ...column, charset: column.charset ?? charset })), ...keys }
 }
 
-/** A table after `ALTER TABLE` with these clauses. A column's character set is null if it inherits an unknown table default. */
+/**
+ * A table after `ALTER TABLE` with these clauses. A column's character set is null if it inherits an unknown table
+ * default.
+ */
 export function applyAlter(shape: TableShape, clauses: readonly (readonly Token[])[]): TableShape {
   const columns = shape.columns.map((column): DraftColumn => ({ old: column.name, now: column }))
   const key = columns.filter(({ old }) => shape.key.includes(old ?? ''))

@@ -141,7 +141,10 @@ function rename(from: Tokens, table: () => Path): Statement {
   return { kind: 'rename', pairs }
 }
 
-/** With `lower_case_table_names=1` the server stores database and table names in lowercase, however a statement spells them. */
+/**
+ * With `lower_case_table_names=1` the server stores database and table names in lowercase, however a statement spells
+ * them.
+ */
 export function withLowercaseNames(statement: Statement): Statement {
   const lowercase = ([database, table]: Path): Path => [database.toLowerCase(), table.toLowerCase()]
   switch (statement.kind) {

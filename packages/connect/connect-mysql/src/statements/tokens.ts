@@ -19,7 +19,10 @@ const PARTS = new RegExp(
   'g',
 )
 
-/** Whether the server executes a conditional comment, which begins with `!` and a version, or with `M!` for MariaDB only. */
+/**
+ * Whether the server executes a conditional comment, which begins with `!` and a version, or with `M!` for MariaDB
+ * only.
+ */
 export type RunsComment = (version: number, isMariaDbOnly: boolean) => boolean
 
 export function tokenize(sql: string, runsComment: RunsComment): readonly Token[] {

@@ -38,7 +38,10 @@ export function toRow({ values }: CapturedTable, raw: RowValues): Row {
   return row
 }
 
-/** The row after an update. Columns that the binlog omits, because `binlog_row_image` is not `FULL`, keep their old values. */
+/**
+ * The row after an update. Columns that the binlog omits, because `binlog_row_image` is not `FULL`, keep their old
+ * values.
+ */
 function rowAfter(table: CapturedTable, before: RowValues | null, after: RowValues): Row {
   return toRow(
     table,

@@ -99,7 +99,10 @@ export async function describeOrder(database: Database, path: Path, names: reado
   return described.join()
 }
 
-/** Takes a metadata lock: waits for DDL on a table, and blocks further DDL until the transaction ends. Returns whether the table exists. */
+/**
+ * Takes a metadata lock: waits for DDL on a table, and blocks further DDL until the transaction ends. Returns whether
+ * the table exists.
+ */
 export async function lockMetadata(database: Database, path: Path): Promise<boolean> {
   if (await isViewOrSequence(database, path)) return false
   try {

@@ -2,7 +2,10 @@ import type { RowChange, RowValues } from '../binlog/rows.ts'
 import { type MappedColumn, type TableMap, TYPE } from '../binlog/table-map.ts'
 import type { TableShape } from './shape.ts'
 
-/** Columns that MariaDB appends to a table and that only the binlog shows: system versioning timestamps, and hashes for unique keys on long text. */
+/**
+ * Columns that MariaDB appends to a table and that only the binlog shows: system versioning timestamps, and hashes for
+ * unique keys on long text.
+ */
 const HASH = /^DB_ROW_HASH_\d+$/
 const VALIDITY = ['row_start', 'row_end']
 

@@ -145,7 +145,10 @@ const OLD_TIMES: Readonly<Record<number, string>> = {
   [TYPE.oldTimestamp]: 'timestamp 0',
 }
 
-/** How a column in a table map is stored. MariaDB's compressed columns are treated like ordinary ones, but have one more byte. */
+/**
+ * How a column in a table map is stored. MariaDB's compressed columns are treated like ordinary ones, but have one more
+ * byte.
+ */
 export function storedAs({ type, meta }: MappedColumn): string {
   if (type === TYPE.varcharCompressed) return 'varchar'
   if (type === TYPE.blobCompressed) return `blob ${meta}`
@@ -168,7 +171,10 @@ const BY_STORAGE: Readonly<Record<string, readonly [text: string, binary: string
 
 const PLAIN = new Map(Object.entries(STORED).map(([name, stored]) => [stored, name]))
 
-/** The SQL type of a column that is known only from the binlog. `charBytes` is the maximum bytes per character; 0 for binary columns. */
+/**
+ * The SQL type of a column that is known only from the binlog. `charBytes` is the maximum bytes per character; 0 for
+ * binary columns.
+ */
 export function typeText(column: MappedColumn, charBytes: number, labels: readonly string[]): string {
   const stored = storedAs(column)
   const kinds = BY_STORAGE[stored]

@@ -63,7 +63,10 @@ export class TableVersions {
     this.history.store(path, { ...toShape(shape), since: toCoordinates(coordinates) })
   }
 
-  /** Starts from the offset of another connector, which stored no versions. `paths` gives the tables that it may have captured. */
+  /**
+   * Starts from the offset of another connector, which stored no versions. `paths` gives the tables that it may have
+   * captured.
+   */
   async takeOver(paths: () => Promise<readonly Path[]>, coordinates: BinlogCoordinates): Promise<void> {
     if (this.history.paths.length > 0) return
     for (const path of await paths())
@@ -213,7 +216,10 @@ function isSameShape(one: TableShape, other: TableShape): boolean {
   return isDeepStrictEqual(toShape(one), toShape({ ...one, ...toShape(other) }))
 }
 
-/** The candidate versions for rows after a statement, the likeliest first: the current table, or the one derived from the statement. */
+/**
+ * The candidate versions for rows after a statement, the likeliest first: the current table, or the one derived from
+ * the statement.
+ */
 function candidates(
   current: TableShape | null,
   expected: TableShape | null,

@@ -94,7 +94,10 @@ export class LoggedTables {
     return this.topics.hasOther(name, id) && (isRepeated || this.hasTruncations) ? null : table
   }
 
-  /** Handles a Relation message, which precedes a table's first change and follows each schema change. Returns whether the table is captured. */
+  /**
+   * Handles a Relation message, which precedes a table's first change and follows each schema change. Returns whether
+   * the table is captured.
+   */
   async describe(logged: LoggedTable, transaction: number | null): Promise<boolean> {
     const { events, includes, wasMoved } = this.deps
     const { id, path } = logged

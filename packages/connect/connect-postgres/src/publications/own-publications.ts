@@ -142,7 +142,10 @@ export class OwnPublications {
     return isAssigned ?? false
   }
 
-  /** Records that a table's rows are being read, and moves it to the right publication if it is `misplaced`. The caller has locked it. */
+  /**
+   * Records that a table's rows are being read, and moves it to the right publication if it is `misplaced`. The caller
+   * has locked it.
+   */
   async publish(sql: Client, id: number, misplaced: readonly Placement[]): Promise<void> {
     await moveTables(sql, misplaced)
     await changeUnread(sql, this.names[0], (unread) => [...new Set([...unread, id])])

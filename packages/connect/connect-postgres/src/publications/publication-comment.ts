@@ -2,7 +2,8 @@ import { type Client, escapeIdentifier, escapeLiteral } from 'pg'
 import { parseLsn } from '../replication/position.ts'
 import { queryWithTimeout } from '../server/connection.ts'
 
-// Connectors store state in the comments of the publications that they create. A comment changes atomically with the tables, and survives a crash.
+// Connectors store state in the comments of the publications that they create. A comment changes atomically with the
+// tables, and survives a crash.
 
 const OWNER = 'The tables are chosen by the connector with the slot'
 const CREATED = ', created at '

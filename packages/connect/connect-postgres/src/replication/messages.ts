@@ -3,7 +3,8 @@ import type { LoggedColumn, LoggedTable } from '../tables/catalog.ts'
 import type { ByteReader } from './byte-reader.ts'
 import type { RowReader } from './rows.ts'
 
-// The logical replication messages of the `pgoutput` plugin. Each function parses what follows the type byte of one message.
+// The logical replication messages of the `pgoutput` plugin. Each function parses what follows the type byte of one
+// message.
 
 export const KEEPALIVE = 0x6b
 const NEW_ROW = 0x4e

@@ -65,7 +65,10 @@ export class RowReader {
     return row
   }
 
-  /** Reads a line of COPY in its text format: values are separated by tabs, `\N` is null, and a backslash escapes the next character. */
+  /**
+   * Reads a line of COPY in its text format: values are separated by tabs, `\N` is null, and a backslash escapes the
+   * next character.
+   */
   readCopyLine(bytes: Buffer, start: number, end: number): Row {
     const row: Record<string, unknown> = {}
     let from = start

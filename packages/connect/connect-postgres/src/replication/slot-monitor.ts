@@ -22,7 +22,10 @@ export class SlotMonitor {
     this.context = context
   }
 
-  /** Reports how much WAL the slot retains. Returns the slot if it was queried, and undefined if the last query was too recent. */
+  /**
+   * Reports how much WAL the slot retains. Returns the slot if it was queried, and undefined if the last query was too
+   * recent.
+   */
   async check(sql: Client): Promise<Slot | null | undefined> {
     if (!hasElapsed(this.lastMs + INTERVAL_MS, INTERVAL_MS)) return undefined
     const name = this.context.config['slot.name']

@@ -49,7 +49,10 @@ export async function findSlot(sql: Client, name: string): Promise<Slot | null> 
   }
 }
 
-/** Keeps a slot without a consumer from reaching its idle timeout. Advancing it to its current position resets the timer. */
+/**
+ * Keeps a slot without a consumer from reaching its idle timeout. Advancing it to its current position resets the
+ * timer.
+ */
 export async function keepSlot(sql: Client, name: string): Promise<void> {
   await sql.query(
     queryWithTimeout(

@@ -1,4 +1,5 @@
-// PostgreSQL writes a commit to the WAL, and waits for the disk and for synchronous standbys, before the changes become visible. It holds its locks until then.
+// PostgreSQL writes a commit to the WAL, and waits for the disk and for synchronous standbys, before the changes become
+// visible. It holds its locks until then.
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Client } from 'pg'
 import { queryWithTimeout } from './connection.ts'

@@ -218,7 +218,8 @@ function arrayType({ schema, read }: ColumnType, { delimiter }: PostgresType): C
 }
 
 /**
- * The placeholder for an unchanged TOAST value, which the WAL omits. Returns undefined for types that cannot represent the placeholder.
+ * The placeholder for an unchanged TOAST value, which the WAL omits. Returns undefined for types that cannot represent
+ * the placeholder.
  */
 export function unavailableValue({ type, values: element, name, fields = [] }: Schema, placeholder: string): unknown {
   if (type === 'string') return placeholder

@@ -67,7 +67,10 @@ const COLUMNS = `
     AND (attgenerated = '' OR current_setting('server_version_num')::integer >= 180000)
   ORDER BY attnum`
 
-/** Describes a table as a Relation message would now, so that its rows have the same keys in the stream and in snapshots. */
+/**
+ * Describes a table as a Relation message would now, so that its rows have the same keys in the stream and in
+ * snapshots.
+ */
 export async function describeTable(sql: Client, { id, path, columns }: PublishedTable): Promise<LoggedTable> {
   const { rows } = await sql.query<ColumnRow>(COLUMNS, [id])
   return {

@@ -73,7 +73,10 @@ export function parseDateTime(text: string): DateTime | null {
   return { days, micros: seconds * 1_000_000 + Number(fraction.padEnd(6, '0')) }
 }
 
-/** Days since the epoch in the proleptic Gregorian calendar. Years begin in March for this count, so that the leap day comes last. */
+/**
+ * Days since the epoch in the proleptic Gregorian calendar. Years begin in March for this count, so that the leap day
+ * comes last.
+ */
 function toEpochDays(year: number, month: number, day: number): number {
   const shifted = month > 2 ? year : year - 1
   const era = Math.floor(shifted / 400)
@@ -192,7 +195,10 @@ export function parseHstore(text: string): ReadonlyMap<string, string | null> {
   return pairs
 }
 
-/** The elements of an array as text, null for NULL. Multidimensional arrays are flattened, because topics have no type for them. */
+/**
+ * The elements of an array as text, null for NULL. Multidimensional arrays are flattened, because topics have no type
+ * for them.
+ */
 export function parseArray(text: string, delimiter = ','): readonly (string | null)[] {
   const elements: (string | null)[] = []
   for (let at = text.indexOf('{'); at < text.length; at++) {

@@ -30,7 +30,10 @@ export type Limits = ConfigOf<typeof LIMIT_KEYS>
 /** The highest compression ratio of typical files. */
 const USUAL_RATIO = 100
 
-/** Throws an error that names the setting if `value` is above it. `what` is the beginning of a sentence, such as "a line is longer than". */
+/**
+ * Throws an error that names the setting if `value` is above it. `what` is the beginning of a sentence, such as "a line
+ * is longer than".
+ */
 export function checkLimit(limits: Limits, name: keyof Limits, value: number, what: string): void {
   if (value > limits[name])
     throw new Error(`${what} ${limits[name]}. If the file is valid, set ${name} to a larger number.`)

@@ -170,7 +170,8 @@ export class RowGroupValidator {
     if (encoding === 'BYTE_STREAM_SPLIT' && size * count > bytes.length)
       throw new Error('a page is shorter than its values')
     if (encoding !== 'RLE' && !DICTIONARY.includes(encoding)) return
-    // hyparquet distinguishes booleans from dictionary indexes by the type in version 1 pages, and by the encoding in version 2.
+    // hyparquet distinguishes booleans from dictionary indexes by the type in version 1 pages, and by the encoding in
+    // version 2.
     if (page.kind === 'newer' ? encoding === 'RLE' : column.meta.type === 'BOOLEAN')
       checkRuns(bytes, { at, width: 1, count, length: null })
     else {

@@ -172,7 +172,10 @@ function isMap({ converted_type, logical_type, repetition_type }: SchemaElement)
   )
 }
 
-/** Whether the repeated element of a list is the item, and not a wrapper: Parquet's backward-compatibility rules for lists. */
+/**
+ * Whether the repeated element of a list is the item, and not a wrapper: Parquet's backward-compatibility rules for
+ * lists.
+ */
 function isItem({ num_children: children = 0, name }: SchemaElement, list: string): boolean {
   return children !== 1 || name === 'array' || name === `${list}_tuple`
 }
@@ -183,7 +186,10 @@ function decimalScale({ converted_type, logical_type, scale = 0 }: SchemaElement
   return converted_type === 'DECIMAL' ? scale : null
 }
 
-/** The schema of the records: the Avro schema, if the writer stored one in the file, or else one derived from the Parquet schema. */
+/**
+ * The schema of the records: the Avro schema, if the writer stored one in the file, or else one derived from the
+ * Parquet schema.
+ */
 function fileSchema(metadata: FileMetaData): Schema {
   const avro = metadata.key_value_metadata?.find(({ key }) => key === 'parquet.avro.schema')?.value
   return avro === undefined ? toSchema(parquetSchema(metadata)) : fromAvroSchema(parseExactly(avro) as AvroSchema)

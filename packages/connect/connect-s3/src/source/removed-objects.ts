@@ -2,7 +2,10 @@ import type { SourceContext, SourceRemoval } from '@millrace/connect'
 import type { SourceConfig } from './source-config.ts'
 import { keyPrefix, isInShard, type Shard } from './object-list.ts'
 
-/** Finds the offsets of objects that are gone from the bucket, for example through a lifecycle rule. Otherwise they would be kept forever. */
+/**
+ * Finds the offsets of objects that are gone from the bucket, for example through a lifecycle rule. Otherwise they
+ * would be kept forever.
+ */
 export class RemovedObjects {
   private readonly context: SourceContext<SourceConfig>
   private readonly isOwn: (key: string) => boolean

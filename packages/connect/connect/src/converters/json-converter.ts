@@ -46,7 +46,9 @@ interface KnownPrefix {
   readonly schema: Schema
 }
 
-/** JSON as Kafka Connect's `JsonConverter` writes it, with or without `{ "schema": …, "payload": … }` around each value. */
+/**
+ * JSON as Kafka Connect's `JsonConverter` writes it, with or without `{ "schema": …, "payload": … }` around each value.
+ */
 export class JsonConverter implements Converter {
   private readonly hasSchemas: boolean
   private readonly options: ValueOptions

@@ -13,7 +13,10 @@ export interface JsonReader {
 
 type Read = (json: unknown) => unknown
 
-/** Reads the values of a schema that was made from a JSON schema. A missing property is null, as in Confluent's converter. */
+/**
+ * Reads the values of a schema that was made from a JSON schema. A missing property is null, as in Confluent's
+ * converter.
+ */
 export function createReader(schema: Schema, nullOptions: NullOptions): JsonReader {
   const read = readWithoutNull(schema, nullOptions)
   return {

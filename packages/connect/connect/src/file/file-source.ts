@@ -27,7 +27,10 @@ const MAX_LINE_BYTES = 100 * 2 ** 20
 const LOOKBEHIND_BYTES = 2
 const NOT_UTF_8 = 'lines that are not in UTF-8 are read as Windows-1252'
 
-/** Reads the lines of a text file, and continues as the file grows, is truncated or is replaced. Its offsets are those of Kafka's FileStreamSource. */
+/**
+ * Reads the lines of a text file, and continues as the file grows, is truncated or is replaced. Its offsets are those
+ * of Kafka's FileStreamSource.
+ */
 export const fileSource: SourceConnector<typeof CONFIG> = {
   kind: 'source',
   name: 'file-source',

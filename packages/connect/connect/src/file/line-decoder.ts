@@ -14,7 +14,10 @@ export interface Line {
   readonly isWindows1252: boolean
 }
 
-/** Finds lines in the bytes of a text file, so that offsets are byte positions. As in Kafka's FileStreamSource, a line ends with LF, CR LF or CR. */
+/**
+ * Finds lines in the bytes of a text file, so that offsets are byte positions. As in Kafka's FileStreamSource, a line
+ * ends with LF, CR LF or CR.
+ */
 export class LineDecoder {
   /** The size of a code unit. */
   readonly unitBytes: number
@@ -25,7 +28,10 @@ export class LineDecoder {
     this.unitBytes = this.utf16 === null ? 1 : 2
   }
 
-  /** The line that begins at `start`; null if it is incomplete. `bytes` must include the code unit before it, which may be the first half of a CR LF. */
+  /**
+   * The line that begins at `start`; null if it is incomplete. `bytes` must include the code unit before it, which may
+   * be the first half of a CR LF.
+   */
   line(bytes: Buffer, start: number): Line | null {
     const from = this.afterLineEnd(bytes, start)
     for (let end = from; end < bytes.length; end += this.unitBytes) {

@@ -24,11 +24,17 @@ export interface SourceRun extends AsyncDisposable {
    * them.
    */
   readonly offsets: readonly SourcePosition[]
-  /** Waits for the next records. The next call, or `commit`, treats them as written to their topics. Rejects if a task fails, or after `timeoutMs` (30 s). */
+  /**
+   * Waits for the next records. The next call, or `commit`, treats them as written to their topics. Rejects if a task
+   * fails, or after `timeoutMs` (30 s).
+   */
   take(count: number, timeoutMs?: number): Promise<readonly SourceRecord[]>
   /** Commits the records that were taken, and notifies the tasks. */
   commit(): Promise<void>
-  /** Stops the tasks. What was taken since the last commit is not committed, as after a crash. Rejects if a task has failed. */
+  /**
+   * Stops the tasks. What was taken since the last commit is not committed, as after a crash. Rejects if a task has
+   * failed.
+   */
   stop(): Promise<void>
 }
 

@@ -27,7 +27,10 @@ export interface TaskReports {
 /** @deprecated Use {@link TaskReports}. */
 export type Told = TaskReports
 
-/** Validates a configuration as a worker does, and makes the contexts of the tasks. Throws an error that lists the problems. */
+/**
+ * Validates a configuration as a worker does, and makes the contexts of the tasks. Throws an error that lists the
+ * problems.
+ */
 export class TaskContexts<Keys extends ConfigKeys> implements TaskReports {
   readonly statuses: string[] = []
   readonly gauges = new Map<string, number>()

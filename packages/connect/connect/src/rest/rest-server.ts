@@ -25,7 +25,10 @@ import type { RouteDeps, Handler } from './route-deps.ts'
 /** Marks a request that another worker has forwarded, to prevent forwarding loops. */
 const FORWARDED = 'x-millrace-forwarded'
 const MAX_BODY_BYTES = 16 << 20
-/** A request that has not fully arrived after this time gets a 408 response, within half a minute. Fastify's default is to wait forever. */
+/**
+ * A request that has not fully arrived after this time gets a 408 response, within half a minute. Fastify's default is
+ * to wait forever.
+ */
 const REQUEST_MS = 30_000
 const FORWARD_TIMEOUT_MS = 90_000
 const LEADER_TIMEOUT_MS = 30_000

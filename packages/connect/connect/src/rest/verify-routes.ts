@@ -15,7 +15,10 @@ const MAX_TIMEOUT_SECONDS = 86_400
 /** The maximum number of concurrent verifications. Each needs its own memory, files and connection. */
 const MAX_CONCURRENT = 4
 
-/** Verifies a connector on this worker. The response has a line of JSON each second, and the verification is canceled when the caller disconnects. */
+/**
+ * Verifies a connector on this worker. The response has a line of JSON each second, and the verification is canceled
+ * when the caller disconnects.
+ */
 export function addVerifyRoutes({ server, worker }: RouteDeps): void {
   let running = 0
   server.post('/connectors/:name/verify', async (request, reply) => {

@@ -10,8 +10,8 @@ type Provider = (path: string, key: string) => Promise<string | undefined>
 const PREFIX = 'org.apache.kafka.common.config.provider.'
 
 /**
- * Replaces references such as `${file:/etc/secrets.properties:password}` in the configurations of connectors. The topics and the REST API keep the
- * references, so that the secrets stay on the machines of the workers.
+ * Replaces references such as `${file:/etc/secrets.properties:password}` in the configurations of connectors. The
+ * topics and the REST API keep the references, so that the secrets stay on the machines of the workers.
  */
 export class ConfigProviders {
   private readonly providers: ReadonlyMap<string, Provider>

@@ -12,7 +12,10 @@ export interface LoggerLevel {
 
 const ROOT = 'root'
 
-/** The levels of the loggers of a worker, which the REST API can change. A logger inherits the level of its nearest ancestor. */
+/**
+ * The levels of the loggers of a worker, which the REST API can change. A logger inherits the level of its nearest
+ * ancestor.
+ */
 export class LogLevels {
   private readonly levels = new Map<string, LoggerLevel>([[ROOT, { level: 'INFO', last_modified: null }]])
 

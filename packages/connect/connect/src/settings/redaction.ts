@@ -9,7 +9,10 @@ export function hasSecretName(key: string): boolean {
   return SECRET_NAME.test(key)
 }
 
-/** Whether a value consists of references to secrets, such as `${file:/etc/secrets.properties:password}`, with only punctuation between them. */
+/**
+ * Whether a value consists of references to secrets, such as `${file:/etc/secrets.properties:password}`, with only
+ * punctuation between them.
+ */
 export function isReference(value: string): boolean {
   const parts = value.split('}')
   const last = parts.pop() ?? ''

@@ -15,7 +15,10 @@ const LINE = 20
  */
 const PLAIN = /^(?:|true|false|null|\d{1,3})$/i
 
-/** Tracks the secrets that configurations have read from files and environment variables, and redacts them in errors and logs. */
+/**
+ * Tracks the secrets that configurations have read from files and environment variables, and redacts them in errors and
+ * logs.
+ */
 export class Secrets {
   private readonly known = new Map<string, RegExp>()
 

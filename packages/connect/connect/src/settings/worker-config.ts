@@ -275,7 +275,10 @@ export interface ReadWorkerConfig {
   readonly unknown: readonly string[]
 }
 
-/** Reads the settings of a worker. `connection` replaces `bootstrap.servers` and the security settings. Throws `MillraceError` CONFIG_INVALID for invalid ones. */
+/**
+ * Reads the settings of a worker. `connection` replaces `bootstrap.servers` and the security settings. Throws
+ * `MillraceError` CONFIG_INVALID for invalid ones.
+ */
 export function readWorkerConfig(
   properties: Properties,
   connection: ConnectionOptions | null = null,

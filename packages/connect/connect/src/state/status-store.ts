@@ -33,7 +33,10 @@ export class StatusStore {
   readonly topic: TopicLog
   private readonly log: Logger
   private readonly statuses = new Map<string, Status>()
-  /** The statuses from before this worker started, or before the group's generation was reset to 1. Their generations cannot be compared with current ones. */
+  /**
+   * The statuses from before this worker started, or before the group's generation was reset to 1. Their generations
+   * cannot be compared with current ones.
+   */
   private earlier: ReadonlySet<Status> = new Set()
   private generation = 0
   /** The topics of each connector, in the order in which they were found. */

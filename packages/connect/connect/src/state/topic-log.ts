@@ -57,7 +57,9 @@ export class TopicLog {
   private consumer: Consumer | null = null
   private waiting: PromiseWithResolvers<void>[] = []
   private reading: Promise<void> = Promise.resolve()
-  /** The end offset lookup in progress, and the next one. All callers that arrive during a lookup share the next one. */
+  /**
+   * The end offset lookup in progress, and the next one. All callers that arrive during a lookup share the next one.
+   */
   private search: Promise<void> = Promise.resolve()
   private nextSearch: Promise<void> | null = null
 

@@ -73,7 +73,10 @@ export interface FailedRecord {
   readonly mode?: FailureMode | null | undefined
 }
 
-/** Decides what happens to a record that fails at any stage of a source or sink, and counts it. Nothing else may drop a failed record. */
+/**
+ * Decides what happens to a record that fails at any stage of a source or sink, and counts it. Nothing else may drop a
+ * failed record.
+ */
 export class ErrorHandling {
   private readonly settings: ConfigOf<typeof COMMON_KEYS>
   private readonly deps: ErrorDeps

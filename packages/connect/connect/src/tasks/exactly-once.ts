@@ -12,8 +12,8 @@ export interface TransactionOptions {
 }
 
 /**
- * Writes records exactly once (KIP-618): a transaction has the records and their offsets, so that a new task resumes after the last record that
- * `read_committed` consumers can see.
+ * Writes records exactly once (KIP-618): a transaction has the records and their offsets, so that a new task resumes
+ * after the last record that `read_committed` consumers can see.
  */
 export class ExactlyOnceDelivery implements Delivery {
   private readonly deps: DeliveryDeps

@@ -11,7 +11,10 @@ export function isRecord(item: SourceItem): item is SourceRecord {
 
 /** Where the records of a source task go. */
 export interface Delivery {
-  /** Takes what `poll` has returned. Resolves when there is capacity for more, and rejects when a record could not be written. */
+  /**
+   * Takes what `poll` has returned. Resolves when there is capacity for more, and rejects when a record could not be
+   * written.
+   */
   deliver(items: readonly SourceItem[]): Promise<void>
   /** Resolves when everything that was delivered is written and committed, or has failed. */
   finish(): Promise<void>
@@ -27,7 +30,10 @@ export interface SourceLoop<Config> {
   readonly started?: () => void
 }
 
-/** Runs a source task until its signal is aborted. Rejects with the error that ended it. The task is stopped in any case. */
+/**
+ * Runs a source task until its signal is aborted. Rejects with the error that ended it. The task is stopped in any
+ * case.
+ */
 export async function runSourceTask<Config>(loop: SourceLoop<Config>): Promise<void> {
   const { task, context, delivery, graceMs } = loop
   try {

@@ -1,6 +1,9 @@
 import { getOrInsert } from '@millrace/base'
 
-/** `missing`: the copy lacks the row. `surplus`: only the copy has it. The copy is the topic of a source, or the table of a sink. */
+/**
+ * `missing`: the copy lacks the row. `surplus`: only the copy has it. The copy is the topic of a source, or the table
+ * of a sink.
+ */
 export type DifferenceKind = 'missing' | 'surplus' | 'changed'
 
 /** A key whose rows differ. */

@@ -69,7 +69,10 @@ export class Lines {
   }
 }
 
-/** Sorts lines into buckets by the hash of their keys, so that the keys of one bucket fit into memory. The lines of a key stay in order. */
+/**
+ * Sorts lines into buckets by the hash of their keys, so that the keys of one bucket fit into memory. The lines of a
+ * key stay in order.
+ */
 export class Spill {
   private readonly options: SpillOptions
   private readonly level: number

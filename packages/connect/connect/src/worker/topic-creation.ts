@@ -23,7 +23,10 @@ const PREFIX = 'topic.creation.'
 const DEFAULT = 'default'
 const OWN = ['include', 'exclude', 'partitions', 'replication.factor']
 
-/** Creates the topics of a source connector, by its `topic.creation.…` settings (KIP-158) or the defaults of the brokers. */
+/**
+ * Creates the topics of a source connector, by its `topic.creation.…` settings (KIP-158) or the defaults of the
+ * brokers.
+ */
 export class TopicCreation {
   private readonly deps: CreationDeps
   private readonly groups: readonly Group[]

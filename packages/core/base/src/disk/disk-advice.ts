@@ -1,6 +1,9 @@
 import type { IoError } from '../errors/errors.ts'
 
-/** Why a log directory cannot be used, and what the operator can do. The text follows a message that names the directory. */
+/**
+ * Why a log directory cannot be used, and what the operator can do. The text follows a message that names the
+ * directory.
+ */
 export function diskErrorAdvice({ code }: IoError): string {
   switch (code) {
     case 'EACCES':

@@ -4,7 +4,10 @@ import type { Disk, File } from '../world/world.ts'
 
 /** The name of the file that reserves space in a log directory. */
 const FILE = 'reserved-space'
-/** The file is filled with repetitions of this many random bytes. Zeros would use no space on a file system with compression. */
+/**
+ * The file is filled with repetitions of this many random bytes. Zeros would use no space on a file system with
+ * compression.
+ */
 const PIECE_BYTES = 64 * 1024
 /** An upper bound on the bytes that a node writes at startup, excluding journal replay. */
 const START_BYTES = 16 * 1024 * 1024

@@ -5,7 +5,8 @@ import type { Done, Timers } from '../world/world.ts'
 const RETRY_US = 1_000_000
 
 /**
- * Retries a call every second while it fails with an error for which `shouldRetry` returns true. The call must be safe to retry after such an error.
+ * Retries a call every second while it fails with an error for which `shouldRetry` returns true. The call must be safe
+ * to retry after such an error.
  */
 export function retryWhile<T>(
   timers: Timers,

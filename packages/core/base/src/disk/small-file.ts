@@ -6,7 +6,8 @@ import type { Disk, Done, File } from '../world/world.ts'
 const MAX_BYTES = 64 * 1024 * 1024
 
 /**
- * Reads a small file; null if it does not exist. Fails with EIO if it is larger than `maxBytes` (64 MiB), because it cannot be the right file then.
+ * Reads a small file; null if it does not exist. Fails with EIO if it is larger than `maxBytes` (64 MiB), because it
+ * cannot be the right file then.
  */
 export function readSmallFile(disk: Disk, path: string, done: Done<Uint8Array | null>, maxBytes = MAX_BYTES): void {
   disk.open(path, 'read', (error, file) => {
@@ -44,9 +45,11 @@ export function replaceSmallFile(
 }
 
 /**
- * Syncs an open file, closes it, and renames it to its final name in the same directory. Content and name are on disk when `done` is called.
+ * Syncs an open file, closes it, and renames it to its final name in the same directory. Content and name are on disk
+ * when `done` is called.
  *
- * Without the first sync, a power failure could leave an empty file under the final name. Without the sync of the directory:
+ * Without the first sync, a power failure could leave an empty file under the final name. Without the sync of the
+ * directory:
  * 1. The rename succeeds, but only in the page cache.
  * 2. The caller relies on the new content, and deletes data that only the old content refers to.
  * 3. The power fails. The old file is back, and its data is gone.

@@ -3,7 +3,9 @@ export class BrokenInvariant extends Error {
   override readonly name = 'BrokenInvariant'
 }
 
-/** Throws {@link BrokenInvariant} if `condition` is false. Not for invalid input, which must produce an error response. */
+/**
+ * Throws {@link BrokenInvariant} if `condition` is false. Not for invalid input, which must produce an error response.
+ */
 export function assert(condition: unknown, message: string): asserts condition {
   if (!condition) throw new BrokenInvariant(message)
 }

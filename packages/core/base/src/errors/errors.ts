@@ -20,7 +20,10 @@ export interface MillraceErrorDetails {
   readonly fix?: string
 }
 
-/** An operational error that a user or operator can handle, such as an invalid setting or a failed disk. Bugs throw `BrokenInvariant` instead. */
+/**
+ * An operational error that a user or operator can handle, such as an invalid setting or a failed disk. Bugs throw
+ * `BrokenInvariant` instead.
+ */
 export class MillraceError extends Error {
   override readonly name = 'MillraceError'
   readonly code: MillraceErrorCode
@@ -35,13 +38,17 @@ export class MillraceError extends Error {
   }
 }
 
-/** Whether an error is retriable: the same call may succeed later. Errors declare this themselves, including those of plugins. */
+/**
+ * Whether an error is retriable: the same call may succeed later. Errors declare this themselves, including those of
+ * plugins.
+ */
 export function isRetriable(error: unknown): boolean {
   return (error as { readonly retriable?: unknown } | null | undefined)?.retriable === true
 }
 
 /**
- * The errors of disks and sockets that callers distinguish. `EIO` means that the device failed or the data is damaged; `EOTHER` is any other error.
+ * The errors of disks and sockets that callers distinguish. `EIO` means that the device failed or the data is damaged;
+ * `EOTHER` is any other error.
  */
 export type IoErrorCode =
   | 'ENOENT'
@@ -59,8 +66,8 @@ export type IoErrorCode =
   | 'EOTHER'
 
 /**
- * Whether the error is a transient lack of a resource (disk space, file descriptors, memory, or a file in use), so that the call can be retried.
- * This does not apply to fsync: a failed fsync is never retried.
+ * Whether the error is a transient lack of a resource (disk space, file descriptors, memory, or a file in use), so that
+ * the call can be retried. This does not apply to fsync: a failed fsync is never retried.
  */
 export function isResourceShortage({ code }: { readonly code: IoErrorCode }): boolean {
   return code === 'ENOSPC' || code === 'EMFILE' || code === 'ENOMEM' || code === 'EAGAIN' || code === 'EBUSY'

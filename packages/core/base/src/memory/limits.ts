@@ -70,7 +70,10 @@ export const LIMIT_TABLE = {
   delayedBytes: limit(4 * MIB, 1),
   /** The maximum time that an append is buffered before it is written to its segment. */
   delayedWriteUs: limit(SECOND_US, 1000),
-  /** A journal file grows in steps of up to this size, because a write that extends a file costs several times more than one that does not. */
+  /**
+   * A journal file grows in steps of up to this size, because a write that extends a file costs several times more than
+   * one that does not.
+   */
   journalGrowthBytes: limit(MIB, 4 * KIB),
   /** The maximum number of unused journal files that are kept for reuse. */
   journalFreeFiles: limit(6, 0),
@@ -83,9 +86,10 @@ export const LIMIT_TABLE = {
   /** A large append is split into journal entries of about this size, so that logs can take turns. */
   journalEntryBytes: limit(256 * KIB, 1),
   /**
-   * A log that has this much for one write of the journal syncs it in its segment instead, so that it is written only once. It is more than
-   * the five default batches that a producer has in flight, and less than one nearly full batch of 128 KiB.
-   * A lower threshold does not pay off: syncing appends of 70 KiB takes a third more CPU time and is no faster.
+   * A log that has this much for one write of the journal syncs it in its segment instead, so that it is written only
+   * once. It is more than the five default batches that a producer has in flight, and less than one nearly full batch
+   * of 128 KiB. A lower threshold does not pay off: syncing appends of 70 KiB takes a third more CPU time and is no
+   * faster.
    */
   largeAppendBytes: limit(96 * KIB, 1),
   /** The minimum size of a disk's window of in-flight bytes. The window can grow to 64 times this size. */
@@ -158,7 +162,9 @@ export const LIMIT_TABLE = {
   recordChunkBytes: limit(512 * KIB, 512),
   /** Bytes that compaction collects before it writes them. */
   compactionWriteBytes: limit(512 * KIB, 1),
-  /** The maximum number of segments that compaction merges. Their files are renamed in one turn, which must be short. */
+  /**
+   * The maximum number of segments that compaction merges. Their files are renamed in one turn, which must be short.
+   */
   mergedSegments: limit(64, 2),
 
   // Replication.
@@ -186,7 +192,10 @@ export const LIMIT_TABLE = {
   replicasPerReport: limit(500, 1),
   /** How many replicas are processed per event loop turn, when applying a metadata change or checking retention. */
   replicasPerTurn: limit(200, 1),
-  /** The bytes in flight in each direction of a client connection that is proxied through another node. Must be the same on all nodes. */
+  /**
+   * The bytes in flight in each direction of a client connection that is proxied through another node. Must be the same
+   * on all nodes.
+   */
   nodeStreamWindowBytes: limit(MIB, 256),
   /** How often a broker writes its checkpoint files. */
   checkpointIntervalUs: limit(5 * SECOND_US, SECOND_US / 4),
@@ -291,7 +300,10 @@ export const LIMIT_TABLE = {
   snapshotChunkBytes: limit(256 * KIB, 256),
   /** The decisions of one turn are split into several Raft entries above this size. */
   metadataEntryBytes: limit(MIB, 1),
-  /** The memory for the committed entries that a controller keeps for brokers. A broker that is further behind gets a snapshot. */
+  /**
+   * The memory for the committed entries that a controller keeps for brokers. A broker that is further behind gets a
+   * snapshot.
+   */
   metadataHistoryBytes: limit(16 * MIB, 1),
   /**
    * In a large cluster, the metadata history holds this many bytes per partition instead. That is about the size of a
@@ -411,8 +423,8 @@ const current = Object.fromEntries(Object.entries(LIMIT_TABLE).map(([name, { val
 export const LIMITS = current as { readonly [Name in keyof typeof LIMIT_TABLE]: number }
 
 /**
- * Changes limits for the whole process until the result is disposed. For the simulator, tests and `limitMemory`: call it before
- * nodes are created. Throws for an unknown name, and for a value below the minimum.
+ * Changes limits for the whole process until the result is disposed. For the simulator, tests and `limitMemory`: call
+ * it before nodes are created. Throws for an unknown name, and for a value below the minimum.
  */
 export function overrideLimits(values: LimitValues): Disposable {
   for (const [name, value] of Object.entries(values)) {

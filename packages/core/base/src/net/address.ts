@@ -10,7 +10,10 @@ export function formatAddress({ host, port }: Address): string {
 
 const ADDRESS = /^(?:\[([0-9a-fA-F:.]+)\]|([^:\s[\]/@]*)):(\d+)$/
 
-/** Reads `host:port`, with brackets around an IPv6 host. The host may be empty and the port 0, as in `:0`. Null if the text is something else. */
+/**
+ * Reads `host:port`, with brackets around an IPv6 host. The host may be empty and the port 0, as in `:0`. Null if the
+ * text is something else.
+ */
 export function parseAddress(text: string): Address | null {
   const [, inBrackets, host = inBrackets ?? '', digits] = ADDRESS.exec(text.trim()) ?? []
   const port = Number(digits)

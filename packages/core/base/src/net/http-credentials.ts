@@ -7,7 +7,9 @@ export type HttpCredentials =
 /** The `WWW-Authenticate` header of a response to an unauthenticated client. */
 export const HTTP_CHALLENGE = 'Basic realm="millrace", charset="UTF-8"'
 
-/** Reads the header `Authorization`; null if it is missing or has no credentials. `fromBase64` decodes text in UTF-8. */
+/**
+ * Reads the header `Authorization`; null if it is missing or has no credentials. `fromBase64` decodes text in UTF-8.
+ */
 export function readHttpCredentials(
   header: string | undefined,
   fromBase64: (text: string) => string,

@@ -45,7 +45,10 @@ export function durationLiteral(ms: number): string {
   return `${ms / size}${unit}`
 }
 
-/** Parses one number with its unit, such as `500ms` or `1.5h`, into milliseconds, without rounding. Returns NaN for any other text. */
+/**
+ * Parses one number with its unit, such as `500ms` or `1.5h`, into milliseconds, without rounding. Returns NaN for any
+ * other text.
+ */
 export function parseDurationLiteral(text: string): number {
   const [, count, unit = ''] = /^(\d+(?:\.\d+)?)([a-z]+)$/.exec(text) ?? []
   return Number(count) * (LITERAL_UNITS[unit] ?? Number.NaN)
@@ -73,7 +76,10 @@ const UNIT_MS = [
   [/^(w|weeks?)$/, 7 * DAY],
 ] as const
 
-/** Whether a duration has the unit `M`, which is months in many tools. After hours, as in `1H30M`, it can only be minutes. */
+/**
+ * Whether a duration has the unit `M`, which is months in many tools. After hours, as in `1H30M`, it can only be
+ * minutes.
+ */
 export function mayMeanMonths(text: string): boolean {
   return /^\s*\d[^hH]*?(?<![a-zA-Z])M(?![a-zA-Z])/.test(text)
 }

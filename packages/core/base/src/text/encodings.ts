@@ -57,11 +57,16 @@ export function truncateText(text: string, length: number): string {
   return detachedText(/[\uD800-\uDBFF]$/.test(units) ? units.slice(0, -1) : units)
 }
 
-/** Control characters that a terminal would interpret, for example to change colors, the title or the text direction. */
+/**
+ * Control characters that a terminal would interpret, for example to change colors, the title or the text direction.
+ */
 const CONTROL = /[\p{Cc}\p{Bidi_Control}\u2028\u2029]/gu
 const ESCAPES: Readonly<Record<string, string>> = { '\n': String.raw`\n`, '\r': String.raw`\r`, '\t': String.raw`\t` }
 
-/** Makes untrusted text safe to print on a terminal: control characters and line breaks are shown as `\n` or `\u001b`, except for those in `kept`. */
+/**
+ * Makes untrusted text safe to print on a terminal: control characters and line breaks are shown as `\n` or `\u001b`,
+ * except for those in `kept`.
+ */
 export function terminalText(text: string, kept = ''): string {
   return text.replace(CONTROL, (character) =>
     kept.includes(character)

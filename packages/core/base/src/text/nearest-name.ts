@@ -52,7 +52,9 @@ function normalize(name: string): string {
   return name.toLowerCase().replaceAll(/[^a-z0-9]/g, '')
 }
 
-/** The edit distance (insertions, deletions, substitutions and transpositions) between two strings, capped at `limit`. */
+/**
+ * The edit distance (insertions, deletions, substitutions and transpositions) between two strings, capped at `limit`.
+ */
 function editDistance(a: string, b: string, limit: number): number {
   if (Math.abs(a.length - b.length) >= limit) return limit
   let before: number[] = []

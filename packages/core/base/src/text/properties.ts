@@ -11,9 +11,9 @@ export interface Property {
 }
 
 /**
- * Reads Java's properties format: `key=value`, `key: value` or `key value`, comments with `#` or `!`, lines continued after a
- * trailing backslash, and the escapes `\t \n \r \f \uXXXX`. Every text is valid in this format. Give it the bytes of a file, so that its encoding is
- * recognised ({@link decodeText}).
+ * Reads Java's properties format: `key=value`, `key: value` or `key value`, comments with `#` or `!`, lines continued
+ * after a trailing backslash, and the escapes `\t \n \r \f \uXXXX`. Every text is valid in this format. Give it the
+ * bytes of a file, so that its encoding is recognised ({@link decodeText}).
  */
 export function parseProperties(source: string | Uint8Array): readonly Property[] {
   return logicalLines(typeof source === 'string' ? source : decodeText(source)).map(({ content, line }) => ({

@@ -36,7 +36,10 @@ export function settingValue(key: string, text: string): string | InvalidQuantit
   return whole(parseDuration(text) / (TIMES[unit] as number))
 }
 
-/** The value of a setting or quota in words: `30 days`, `1.1 GB`, `no limit`. Null if it is neither a duration nor a size. */
+/**
+ * The value of a setting or quota in words: `30 days`, `1.1 GB`, `no limit`. Null if it is neither a duration nor a
+ * size.
+ */
 export function quantityText(key: string, value: string): string | null {
   const unitMs = TIMES[TIME.exec(key)?.[1] ?? '']
   const isQuantity = unitMs !== undefined || BYTES.test(key) || BYTE_RATE.test(key)

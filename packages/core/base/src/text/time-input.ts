@@ -35,7 +35,8 @@ type DefaultZone = 'UTC' | 'local'
 
 /**
  * Parses a date with an optional time, epoch milliseconds, or `@` and epoch seconds, into epoch milliseconds.
- * `defaultZone` applies if the text has no zone. Returns NaN for other or ambiguous text, and for days that do not exist.
+ * `defaultZone` applies if the text has no zone. Returns NaN for other or ambiguous text, and for days that do not
+ * exist.
  */
 export function parseDateTime(text: string, defaultZone: DefaultZone = 'UTC'): number {
   if (text.length > MAX_CHARACTERS) return Number.NaN

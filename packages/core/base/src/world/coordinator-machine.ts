@@ -38,8 +38,8 @@ export interface TransactionalRecords {
 }
 
 /**
- * The result of one call of a state machine. The records are one atomic batch. The state machine already contains their effect, so if they
- * cannot be appended it must be discarded.
+ * The result of one call of a state machine. The records are one atomic batch. The state machine already contains their
+ * effect, so if they cannot be appended it must be discarded.
  */
 export interface Decision {
   readonly records: readonly CoordinatorRecord[]
@@ -61,8 +61,8 @@ export interface Decision {
  */
 export interface CoordinatorMachine<Request> {
   /**
-   * Applies a record of the log; records come in log order. `producerId` is given for records in the transaction of a client. Throws when the record
-   * cannot be read; it is then skipped.
+   * Applies a record of the log; records come in log order. `producerId` is given for records in the transaction of a
+   * client. Throws when the record cannot be read; it is then skipped.
    */
   // oxlint-disable-next-line max-params -- the parts of a record, and its producer.
   replay(key: Uint8Array, value: Uint8Array | null, producerId?: number, headers?: readonly CoordinatorHeader[]): void
@@ -81,7 +81,10 @@ export interface CoordinatorMachine<Request> {
   tick(nowMs: number, wallMs?: number, earliestMs?: number): Decision
   /** When `tick` must be called next; Infinity when nothing is planned. */
   readonly nextDueMs: number
-  /** Throws `BrokenInvariant` if the state contradicts itself. It visits all state, so only tests and the simulator call it. */
+  /**
+   * Throws `BrokenInvariant` if the state contradicts itself. It visits all state, so only tests and the simulator call
+   * it.
+   */
   checkInvariants?(): void
 }
 

@@ -38,7 +38,9 @@ export class Draw {
     return (entries[0] as [T, number])[0]
   }
 
-  /** Returns 0 in `percent` of 100 cases, otherwise up to `max`. Small and large orders of magnitude are equally likely. */
+  /**
+   * Returns 0 in `percent` of 100 cases, otherwise up to `max`. Small and large orders of magnitude are equally likely.
+   */
   rate(percent: number, max: number): number {
     if (this.chance(percent)) return 0
     const bits = Math.ceil(Math.log2(max + 1))

@@ -47,18 +47,23 @@ export interface ByteRange {
   readonly into?: Uint8Array | undefined
 }
 
-/** Supplies the next bytes of an object, or null at its end. It is called again only after `done`, and the bytes then belong to the store. */
+/**
+ * Supplies the next bytes of an object, or null at its end. It is called again only after `done`, and the bytes then
+ * belong to the store.
+ */
 export type ObjectSource = (done: ObjectDone<readonly Uint8Array[] | null>) => void
 
 /** The pieces of an object, for the implementations of a store. */
 export type ObjectContent = AsyncIterable<readonly Uint8Array[]> | Iterable<readonly Uint8Array[]>
 
 /**
- * A bucket or a directory, below a prefix. Objects appear atomically, and are durable and listed once their write has succeeded. Any call
- * may hang, so callers set deadlines. A write or removal that failed or was cancelled may still take effect, at any later time.
+ * A bucket or a directory, below a prefix. Objects appear atomically, and are durable and listed once their write has
+ * succeeded. Any call may hang, so callers set deadlines. A write or removal that failed or was cancelled may still
+ * take effect, at any later time.
  *
- * Errors: ENOENT only if the store is there and the object is not, EACCES for rejected credentials, EAGAIN for throttling, timeouts and
- * network failures, EIO for a range beyond the object's end, and EOTHER for the rest, such as a missing or full bucket.
+ * Errors: ENOENT only if the store is there and the object is not, EACCES for rejected credentials, EAGAIN for
+ * throttling, timeouts and network failures, EIO for a range beyond the object's end, and EOTHER for the rest, such as
+ * a missing or full bucket.
  */
 export interface ObjectStore {
   /** The store's URL without credentials, for use in messages. */
@@ -81,5 +86,8 @@ export interface ObjectStore {
   close(): void
 }
 
-/** Opens the store of an `s3://` or `file://` URL without contacting it. Throws a `MillraceError` CONFIG_INVALID for an invalid URL. */
+/**
+ * Opens the store of an `s3://` or `file://` URL without contacting it. Throws a `MillraceError` CONFIG_INVALID for an
+ * invalid URL.
+ */
 export type OpenObjectStore = (url: string) => ObjectStore

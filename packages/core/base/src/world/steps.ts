@@ -42,7 +42,10 @@ export async function runStepsAsync<T>(steps: Iterator<void, T>, pause: () => Pr
   }
 }
 
-/** Divides asynchronous work into slices of about `sliceMs`. Between them it awaits `pause`, which must let the event loop run. */
+/**
+ * Divides asynchronous work into slices of about `sliceMs`. Between them it awaits `pause`, which must let the event
+ * loop run.
+ */
 export class TimeSlicer {
   readonly #clock: { now(): number }
   readonly #sliceMs: number

@@ -1,4 +1,5 @@
-// Timers that survive a process pause. They count ticks instead of reading the clock, and a late tick counts once. With a plain timeout:
+// Timers that survive a process pause. They count ticks instead of reading the clock, and a late tick counts once. With
+// a plain timeout:
 //
 // 1. A broker sends a request, and sets a timeout of 2 s.
 // 2. Its process is paused for 10 s. The response arrives in time, and waits in the socket.

@@ -11,7 +11,8 @@ import type { ListenerCertificate, NodeCertificates, TlsSettings } from '../net/
 export type Done<T> = (error: IoError | null, value: T) => void
 
 /**
- * The environment of a node: time, disk, network and so on. Broker and controller use nothing else, so that tests and the simulator can replace it.
+ * The environment of a node: time, disk, network and so on. Broker and controller use nothing else, so that tests and
+ * the simulator can replace it.
  */
 export interface World {
   readonly clock: Clock
@@ -51,7 +52,9 @@ export interface Clock {
   readonly isExact?: boolean
 }
 
-/** The longest delay of `setTimeout`, about 25 days. Node fires longer ones, such as `Infinity`, after a millisecond. */
+/**
+ * The longest delay of `setTimeout`, about 25 days. Node fires longer ones, such as `Infinity`, after a millisecond.
+ */
 export const MAX_TIMER_MS = 2 ** 31 - 1
 
 /** Converts a duration from an application to integer milliseconds for a Node timer. */
@@ -110,7 +113,9 @@ export interface Disk {
   syncDir(path: string, done: Done<void>): void
   /** Reports the space on the file system that contains `path`. */
   volume(path: string, done: Done<Volume>): void
-  /** The mount point of the file system of `path`, which may not exist yet. A disk in memory does not have this method. */
+  /**
+   * The mount point of the file system of `path`, which may not exist yet. A disk in memory does not have this method.
+   */
   mountPoint?(path: string, done: Done<string>): void
 }
 
@@ -141,12 +146,16 @@ export interface File {
   /** Appends all parts to the page cache, or throws `IoError` and changes nothing. */
   appendBlocking(parts: readonly Uint8Array[]): void
   /**
-   * Writes all parts one after another from byte `at` on. It overwrites existing bytes and can extend the file. The bytes are on disk when `done` is
-   * called without an error. The parts must not change until then, and a file can have only one such write at a time. After an error any part may
-   * have been written; after any error but ENOSPC all later writes fail. Only for files opened with `overwrite`.
+   * Writes all parts one after another from byte `at` on. It overwrites existing bytes and can extend the file. The
+   * bytes are on disk when `done` is called without an error. The parts must not change until then, and a file can have
+   * only one such write at a time. After an error any part may have been written; after any error but ENOSPC all later
+   * writes fail. Only for files opened with `overwrite`.
    */
   writeAt(at: number, parts: readonly Uint8Array[], done: Done<void>): void
-  /** Reads from position `at` into `into`. The value is the number of bytes read, which is lower than requested only at the end of the file. */
+  /**
+   * Reads from position `at` into `into`. The value is the number of bytes read, which is lower than requested only at
+   * the end of the file.
+   */
   read(at: number, into: Uint8Array, done: Done<number>): void
   /** The synchronous version of `read`, for a few bytes that are needed immediately. Throws `IoError`. */
   readBlocking(at: number, into: Uint8Array): number
@@ -179,7 +188,10 @@ export interface Refusal {
 /** Accepts or rejects an incoming stream, based on the hello message of the node that opens it. */
 export type AcceptPeer = (hello: Uint8Array, lane: Lane, stream: PeerStream) => Accepted | Refusal
 
-/** Streams of messages (frames) between nodes. Frames of a stream arrive in order. There is no automatic reconnect; the node opens a new stream. */
+/**
+ * Streams of messages (frames) between nodes. Frames of a stream arrive in order. There is no automatic reconnect; the
+ * node opens a new stream.
+ */
 export interface Peers {
   /**
    * Listens for streams from other nodes, and calls `accept` with each opener's hello message. `accept` returns either
@@ -187,7 +199,10 @@ export interface Peers {
    */
   listen(at: Address, accept: AcceptPeer, done: Done<Listener>): void
   open(to: Address, lane: Lane, hello: Uint8Array, handler: PeerHandler): PeerStream
-  /** Tries to connect once: `alive` if the connection was accepted, `refused` if nothing listens at the address, else `unknown`. */
+  /**
+   * Tries to connect once: `alive` if the connection was accepted, `refused` if nothing listens at the address, else
+   * `unknown`.
+   */
   probe(to: Address, done: (seen: 'refused' | 'alive' | 'unknown') => void): void
 }
 
@@ -272,7 +287,10 @@ export type Codec = 'none' | 'gzip' | 'snappy' | 'lz4' | 'zstd'
 
 /** Computations that can run on other threads. */
 export interface Compute {
-  /** Decompresses bytes. Fails with `IoError` EIO if they are invalid or would expand to more than `limit` bytes, and with ENOMEM for lack of memory. */
+  /**
+   * Decompresses bytes. Fails with `IoError` EIO if they are invalid or would expand to more than `limit` bytes, and
+   * with ENOMEM for lack of memory.
+   */
   inflate(codec: Codec, bytes: Uint8Array, limit: number, done: Done<Uint8Array>): void
   /** Compresses bytes, which must not change until `done` is called. */
   compress(codec: Codec, bytes: Uint8Array, done: Done<Uint8Array>): void
@@ -311,7 +329,10 @@ export interface RaftStore {
   readonly waitsForSpace: boolean
   load(done: Done<RaftStoreState>): void
   write(change: RaftWrite, done: Done<void>): void
-  /** Reads the entries [from, to], as many as fit into `maxBytes`, at least one. Fails with ENOENT if `from` is below the first index. */
+  /**
+   * Reads the entries [from, to], as many as fit into `maxBytes`, at least one. Fails with ENOENT if `from` is below
+   * the first index.
+   */
   read(from: number, to: number, maxBytes: number, done: Done<readonly Entry[]>): void
   close(done: Done<void>): void
 }
@@ -336,7 +357,10 @@ export interface RaftWrite {
   readonly healed?: boolean
 }
 
-/** A structured log. `event` says what happened and what the operator can do; `fields` have the details, such as node, partition and epoch. */
+/**
+ * A structured log. `event` says what happened and what the operator can do; `fields` have the details, such as node,
+ * partition and epoch.
+ */
 export interface Logger {
   /** Logs a detail that is of use only when tracing a problem. */
   debug(fields: LogFields, event: string): void
@@ -353,8 +377,8 @@ export interface Logger {
 export type LogFields = Readonly<Record<string, unknown>>
 
 /**
- * Provides TLS. Keys and certificates are read at once, and again when their files change; open connections stay as they are. Both methods
- * reject with a `MillraceError` CONFIG_INVALID that names the setting if a file cannot be used.
+ * Provides TLS. Keys and certificates are read at once, and again when their files change; open connections stay as
+ * they are. Both methods reject with a `MillraceError` CONFIG_INVALID that names the setting if a file cannot be used.
  */
 export interface Tls {
   /** Returns byte streams whose `listen` accepts only TLS connections. */

@@ -20,8 +20,9 @@ import { api } from '../api.ts'
 import { leaderIdAndEpoch, NO_LEADER, nodeEndpoints } from './shared.ts'
 
 /**
- * Appends record batches. Version 5 returns the log start offset, 8 errors per record, 9 is flexible, 10 returns the new leader
- * (KIP-951), 11 and 12 change the protocol of transactions (KIP-890). Version 13 identifies topics by id (KIP-516).
+ * Appends record batches. Version 5 returns the log start offset, 8 errors per record, 9 is flexible, 10 returns the
+ * new leader (KIP-951), 11 and 12 change the protocol of transactions (KIP-890). Version 13 identifies topics by id
+ * (KIP-516).
  */
 export const ProduceRequest = message({
   key: 0,
@@ -78,5 +79,8 @@ export const ProduceResponse = message({
 })
 export type ProduceResponse = TypeOf<typeof ProduceResponse>
 
-/** Advertised from version 0, because librdkafka up to 2.11.0 does not compress otherwise (KAFKA-18659). Requests in versions 0 to 2 are rejected. */
+/**
+ * Advertised from version 0, because librdkafka up to 2.11.0 does not compress otherwise (KAFKA-18659). Requests in
+ * versions 0 to 2 are rejected.
+ */
 export const ProduceApi = api(ProduceRequest, ProduceResponse, [0, 13])

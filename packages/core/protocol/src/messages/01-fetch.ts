@@ -22,9 +22,10 @@ import { api } from '../api.ts'
 import { leaderIdAndEpoch, NO_LEADER, nodeEndpoints } from './shared.ts'
 
 /**
- * Reads record batches. Version 7 adds sessions (KIP-227), 9 the leader epoch (KIP-320), 11 reading from the nearest replica (KIP-392),
- * 12 is flexible and reports where logs diverge (KIP-595), 13 identifies topics by id (KIP-516), 15 moves the replica's id into a tagged
- * field, 16 returns the new leader's address (KIP-951), 17 and 18 concern only replicas.
+ * Reads record batches. Version 7 adds sessions (KIP-227), 9 the leader epoch (KIP-320), 11 reading from the nearest
+ * replica (KIP-392), 12 is flexible and reports where logs diverge (KIP-595), 13 identifies topics by id (KIP-516), 15
+ * moves the replica's id into a tagged field, 16 returns the new leader's address (KIP-951), 17 and 18 concern only
+ * replicas.
  */
 export const FetchRequest = message({
   key: 1,

@@ -3,8 +3,9 @@ import type { TypeOf } from '@millrace/codec'
 import { api } from '../api.ts'
 
 /**
- * Finds offsets by time. Special times: -1 latest, -2 earliest, -3 the record with the largest timestamp (7), -4 earliest local (8), -5 latest
- * in tiered storage (9), -6 earliest that is not yet in tiered storage (11). Version 4 adds leader epochs, 6 is flexible, 10 has a timeout.
+ * Finds offsets by time. Special times: -1 latest, -2 earliest, -3 the record with the largest timestamp (7), -4
+ * earliest local (8), -5 latest in tiered storage (9), -6 earliest that is not yet in tiered storage (11). Version 4
+ * adds leader epochs, 6 is flexible, 10 has a timeout.
  */
 export const ListOffsetsRequest = message({
   key: 2,

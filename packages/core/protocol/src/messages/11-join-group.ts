@@ -16,8 +16,9 @@ import type { TypeOf } from '@millrace/codec'
 import { api } from '../api.ts'
 
 /**
- * Joins a classic group. From version 4 a member without an id receives one and must join again with it (KIP-394), 5 adds static members
- * (KIP-345), 6 is flexible, 7 returns the protocol type (KIP-559), 8 has a reason (KIP-800), 9 may skip the assignment (KIP-814).
+ * Joins a classic group. From version 4 a member without an id receives one and must join again with it (KIP-394), 5
+ * adds static members (KIP-345), 6 is flexible, 7 returns the protocol type (KIP-559), 8 has a reason (KIP-800), 9 may
+ * skip the assignment (KIP-814).
  */
 export const JoinGroupRequest = message({
   key: 11,

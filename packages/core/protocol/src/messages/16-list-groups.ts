@@ -2,7 +2,10 @@ import { array, ignorable, int16, int32, message, since, string, struct } from '
 import type { TypeOf } from '@millrace/codec'
 import { api } from '../api.ts'
 
-/** Lists the groups that this broker coordinates. Version 3 is flexible, 4 filters by state (KIP-518), 5 by type (KIP-848). */
+/**
+ * Lists the groups that this broker coordinates. Version 3 is flexible, 4 filters by state (KIP-518), 5 by type
+ * (KIP-848).
+ */
 export const ListGroupsRequest = message({
   key: 16,
   name: 'ListGroupsRequest',

@@ -3,8 +3,9 @@ import type { TypeOf } from '@millrace/codec'
 import { api } from '../api.ts'
 
 /**
- * Returns the supported APIs and features. Usually the first request of a connection, and allowed before authentication. Version 3 is flexible,
- * but the response header never is. Before version 4, a response must not have features whose minimum is 0 (KAFKA-17011).
+ * Returns the supported APIs and features. Usually the first request of a connection, and allowed before
+ * authentication. Version 3 is flexible, but the response header never is. Before version 4, a response must not have
+ * features whose minimum is 0 (KAFKA-17011).
  */
 export const ApiVersionsRequest = message({
   key: 18,

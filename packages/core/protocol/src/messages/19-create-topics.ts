@@ -19,8 +19,8 @@ import type { TypeOf } from '@millrace/codec'
 import { api } from '../api.ts'
 
 /**
- * Creates topics. Version 4 allows -1 for the broker's defaults (KIP-464), 5 is flexible and returns the topic's configuration, 7 returns
- * its id.
+ * Creates topics. Version 4 allows -1 for the broker's defaults (KIP-464), 5 is flexible and returns the topic's
+ * configuration, 7 returns its id.
  */
 export const CreateTopicsRequest = message({
   key: 19,

@@ -16,7 +16,10 @@ import {
 import type { TypeOf } from '@millrace/codec'
 import { api } from '../api.ts'
 
-/** Deletes topics: by name in `topicNames` up to version 5, by name or by id in `topics` from 6 on. Version 4 is flexible. */
+/**
+ * Deletes topics: by name in `topicNames` up to version 5, by name or by id in `topics` from 6 on. Version 4 is
+ * flexible.
+ */
 export const DeleteTopicsRequest = message({
   key: 20,
   name: 'DeleteTopicsRequest',

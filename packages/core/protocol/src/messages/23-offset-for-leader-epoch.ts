@@ -2,7 +2,10 @@ import { array, ignorable, int16, int32, int64, message, since, string, struct }
 import type { TypeOf } from '@millrace/codec'
 import { api } from '../api.ts'
 
-/** Returns the end offset of a leader epoch, so that a reader can detect that its position was truncated (KIP-320). Version 4 is flexible. */
+/**
+ * Returns the end offset of a leader epoch, so that a reader can detect that its position was truncated (KIP-320).
+ * Version 4 is flexible.
+ */
 export const OffsetForLeaderEpochRequest = message({
   key: 23,
   name: 'OffsetForLeaderEpochRequest',

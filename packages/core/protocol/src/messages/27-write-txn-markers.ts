@@ -3,8 +3,8 @@ import type { TypeOf } from '@millrace/codec'
 import { api } from '../api.ts'
 
 /**
- * Writes the markers that end transactions. Transaction coordinators send it to partition leaders; Kafka's tools use it to abort a transaction
- * that has no coordinator any more (KIP-664).
+ * Writes the markers that end transactions. Transaction coordinators send it to partition leaders; Kafka's tools use it
+ * to abort a transaction that has no coordinator any more (KIP-664).
  */
 export const WriteTxnMarkersRequest = message({
   key: 27,

@@ -2,7 +2,10 @@ import { array, int16, int32, int8, message, nullableString, string, struct } fr
 import type { TypeOf } from '@millrace/codec'
 import { api } from '../api.ts'
 
-/** Lists ACLs (KIP-140). Null filters match everything. Version 2 is flexible, 3 supports resources of type user (KIP-373). */
+/**
+ * Lists ACLs (KIP-140). Null filters match everything. Version 2 is flexible, 3 supports resources of type user
+ * (KIP-373).
+ */
 export const DescribeAclsRequest = message({
   key: 29,
   name: 'DescribeAclsRequest',

@@ -2,7 +2,10 @@ import { array, int16, int32, int8, message, nullableString, string, struct } fr
 import type { TypeOf } from '@millrace/codec'
 import { api } from '../api.ts'
 
-/** Creates ACLs, which allow or deny an operation (KIP-140). Version 2 is flexible, 3 supports resources of type user (KIP-373). */
+/**
+ * Creates ACLs, which allow or deny an operation (KIP-140). Version 2 is flexible, 3 supports resources of type user
+ * (KIP-373).
+ */
 export const CreateAclsRequest = message({
   key: 30,
   name: 'CreateAclsRequest',

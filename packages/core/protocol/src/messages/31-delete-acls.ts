@@ -2,7 +2,10 @@ import { array, int16, int32, int8, message, nullableString, string, struct } fr
 import type { TypeOf } from '@millrace/codec'
 import { api } from '../api.ts'
 
-/** Deletes ACLs that match filters, as in DescribeAcls. Version 2 is flexible, 3 supports resources of type user (KIP-373). */
+/**
+ * Deletes ACLs that match filters, as in DescribeAcls. Version 2 is flexible, 3 supports resources of type user
+ * (KIP-373).
+ */
 export const DeleteAclsRequest = message({
   key: 31,
   name: 'DeleteAclsRequest',

@@ -2,7 +2,9 @@ import { array, bool, int16, int32, message, nullableArray, nullableString, stri
 import type { TypeOf } from '@millrace/codec'
 import { api } from '../api.ts'
 
-/** Increases the number of partitions. With null assignments the controller places the replicas. Version 2 is flexible. */
+/**
+ * Increases the number of partitions. With null assignments the controller places the replicas. Version 2 is flexible.
+ */
 export const CreatePartitionsRequest = message({
   key: 37,
   name: 'CreatePartitionsRequest',

@@ -2,7 +2,9 @@ import { array, bool, float64, int16, int32, message, nullableString, string, st
 import type { TypeOf } from '@millrace/codec'
 import { api } from '../api.ts'
 
-/** Sets and removes quotas of clients, users and addresses (KIP-546); a null name is the default. Version 1 is flexible. */
+/**
+ * Sets and removes quotas of clients, users and addresses (KIP-546); a null name is the default. Version 1 is flexible.
+ */
 export const AlterClientQuotasRequest = message({
   key: 49,
   name: 'AlterClientQuotasRequest',

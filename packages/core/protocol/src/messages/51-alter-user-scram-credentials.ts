@@ -2,7 +2,9 @@ import { array, bytes, int16, int32, int8, message, nullableString, string, stru
 import type { TypeOf } from '@millrace/codec'
 import { api } from '../api.ts'
 
-/** Sets and deletes SCRAM credentials of users (KIP-554). The client salts the passwords, so that they are never sent. */
+/**
+ * Sets and deletes SCRAM credentials of users (KIP-554). The client salts the passwords, so that they are never sent.
+ */
 export const AlterUserScramCredentialsRequest = message({
   key: 51,
   name: 'AlterUserScramCredentialsRequest',

@@ -14,7 +14,10 @@ import {
 import type { TypeOf } from '@millrace/codec'
 import { api } from '../api.ts'
 
-/** Lists the brokers (endpoint type 1) or the controllers (type 2, from version 1) of the cluster. Version 2 can list fenced brokers too. */
+/**
+ * Lists the brokers (endpoint type 1) or the controllers (type 2, from version 1) of the cluster. Version 2 can list
+ * fenced brokers too.
+ */
 export const DescribeClusterRequest = message({
   key: 60,
   name: 'DescribeClusterRequest',

@@ -14,7 +14,10 @@ import {
 import type { TypeOf } from '@millrace/codec'
 import { api } from '../api.ts'
 
-/** Describes partitions in pages, with their eligible leader replicas (KIP-966). The cursor is the start of the next page. */
+/**
+ * Describes partitions in pages, with their eligible leader replicas (KIP-966). The cursor is the start of the next
+ * page.
+ */
 export const DescribeTopicPartitionsRequest = message({
   key: 75,
   name: 'DescribeTopicPartitionsRequest',

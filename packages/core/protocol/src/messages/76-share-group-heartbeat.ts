@@ -14,8 +14,8 @@ import type { TypeOf } from '@millrace/codec'
 import { api } from '../api.ts'
 
 /**
- * Keeps a member of a share group alive and reports its subscription (KIP-932). Null means "as before". A member epoch of 0 joins, -1 leaves.
- * The member chooses its id.
+ * Keeps a member of a share group alive and reports its subscription (KIP-932). Null means "as before". A member epoch
+ * of 0 joins, -1 leaves. The member chooses its id.
  */
 export const ShareGroupHeartbeatRequest = message({
   key: 76,

@@ -14,7 +14,10 @@ import {
 import type { TypeOf } from '@millrace/codec'
 import { api } from '../api.ts'
 
-/** Adds a controller to the voters of the metadata quorum (KIP-853). Version 1 can return before the new voters are committed. */
+/**
+ * Adds a controller to the voters of the metadata quorum (KIP-853). Version 1 can return before the new voters are
+ * committed.
+ */
 export const AddRaftVoterRequest = message({
   key: 80,
   name: 'AddRaftVoterRequest',

@@ -1,6 +1,9 @@
 import { array, int32, int64, int8, nullableString, string, struct, tagged } from '@millrace/codec'
 
-/** The value of an authorized-operations field if the request did not ask for it (0 would mean that no operation is allowed). */
+/**
+ * The value of an authorized-operations field if the request did not ask for it (0 would mean that no operation is
+ * allowed).
+ */
 export const AUTHORIZED_OPERATIONS_OMITTED = -2_147_483_648
 
 /** The current leader of a partition (KIP-951), which saves clients a metadata request. */

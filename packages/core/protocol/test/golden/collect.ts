@@ -1,5 +1,6 @@
-// `node collect.ts IN.jsonl > frames.txt` selects frames from the output of `record.ts`: for each API, version, direction and client
-// the two shortest frames of different lengths. More frames would only add longer lists and more records.
+// `node collect.ts IN.jsonl > frames.txt` selects frames from the output of `record.ts`: for each API, version,
+// direction and client the two shortest frames of different lengths. More frames would only add longer lists and more
+// records.
 import { readFileSync } from 'node:fs'
 import { apiByKey } from '../../src/index.ts'
 

@@ -9,8 +9,8 @@ const LONG_BYTES = 256
 export const INPUT_AT = ARENA_OUTPUT_BYTES + STEP_BYTES
 
 /**
- * Reused memory for decompression. It still has the records of earlier batches, so a decoder must check that each copy comes from its own
- * input or output.
+ * Reused memory for decompression. It still has the records of earlier batches, so a decoder must check that each copy
+ * comes from its own input or output.
  */
 export interface Arena {
   readonly bytes: Uint8Array

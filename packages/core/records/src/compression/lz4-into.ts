@@ -1,4 +1,5 @@
-// The LZ4 library cannot write into the caller's memory. This decoder is about as fast, and causes no allocations and page faults.
+// The LZ4 library cannot write into the caller's memory. This decoder is about as fast, and causes no allocations and
+// page faults.
 import { type Arena, dataView, INPUT_AT } from './arena.ts'
 import { type Block, type Frame, parseFrame } from './lz4.ts'
 import { xxhash32 } from './xxhash.ts'
@@ -11,7 +12,10 @@ const CONTENT_CHECKSUM = 0x04
 const RESERVED_BITS = 0x028f
 const FAILED = -1
 
-/** Returns the decompressed size if the bytes are exactly one valid frame that fits. Otherwise returns null or throws `InvalidBatch`. */
+/**
+ * Returns the decompressed size if the bytes are exactly one valid frame that fits. Otherwise returns null or throws
+ * `InvalidBatch`.
+ */
 export function inflateLz4Into(bytes: Uint8Array, arena: Arena, maxBytes: number): number | null {
   const frame = parseFrame(bytes)
   const isLinked = (frame.flags & INDEPENDENT_BLOCKS) === 0
@@ -48,14 +52,20 @@ function isIntact(bytes: Uint8Array, { flags, blocks, end }: Frame, content: Uin
   )
 }
 
-/** Positions in the output. A block is written from `start` up to at most `limit`, and its matches begin at `window` or later. */
+/**
+ * Positions in the output. A block is written from `start` up to at most `limit`, and its matches begin at `window` or
+ * later.
+ */
 interface Target {
   readonly window: number
   readonly start: number
   readonly limit: number
 }
 
-/** Returns the end of the block's output, or `FAILED`. A block is a series of literals and matches, and ends with literals. */
+/**
+ * Returns the end of the block's output, or `FAILED`. A block is a series of literals and matches, and ends with
+ * literals.
+ */
 function decodeBlock(arena: Arena, block: Block, target: Target): number {
   // With `| 0` the compiler keeps all positions in integer registers.
   const end = (INPUT_AT + block.end) | 0

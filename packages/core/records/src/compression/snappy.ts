@@ -6,8 +6,8 @@ import snappyjs from 'snappyjs'
 import { InvalidBatch } from '../errors.ts'
 import { readInt32, writeInt32 } from '../integers.ts'
 
-// The stream format of snappy-java: this magic, the version, the lowest compatible version, then chunks of (int32 length, raw snappy
-// block).
+// The stream format of snappy-java: this magic, the version, the lowest compatible version, then chunks of (int32
+// length, raw snappy block).
 const XERIAL_MAGIC = Uint8Array.of(0x82, 0x53, 0x4e, 0x41, 0x50, 0x50, 0x59, 0)
 const XERIAL_HEADER_BYTES = 16
 const XERIAL_VERSION = 1
@@ -41,7 +41,10 @@ function plain(bytes: Uint8Array): Uint8Array {
   return new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length)
 }
 
-/** Decompresses both formats that clients write: the stream format of snappy-java, and a raw block. Throws {@link InvalidBatch}. */
+/**
+ * Decompresses both formats that clients write: the stream format of snappy-java, and a raw block. Throws
+ * {@link InvalidBatch}.
+ */
 export function inflateSnappy(bytes: Uint8Array, limit: number): Uint8Array {
   return inflateBlocks(splitBlocks(bytes), limit)
 }

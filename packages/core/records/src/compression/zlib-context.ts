@@ -1,5 +1,6 @@
-// Node's public functions create a stream, a native context and an output buffer for each call, which costs more than decompressing a usual
-// batch. Only the undocumented handle of a stream can write into the caller's memory. Without that handle, callers use the public functions.
+// Node's public functions create a stream, a native context and an output buffer for each call, which costs more than
+// decompressing a usual batch. Only the undocumented handle of a stream can write into the caller's memory. Without
+// that handle, callers use the public functions.
 import type { Transform } from 'node:stream'
 import { constants, createGunzip, createZstdDecompress, type Gunzip, type ZlibReset } from 'node:zlib'
 import type { Arena } from './arena.ts'

@@ -31,8 +31,8 @@ export interface AuditLogDeps {
 }
 
 /**
- * Writes the audit log to the topic `__changes`. The topic is created with the first change. While it cannot be written, the changes wait in memory;
- * the oldest are dropped when there are too many.
+ * Writes the audit log to the topic `__changes`. The topic is created with the first change. While it cannot be
+ * written, the changes wait in memory; the oldest are dropped when there are too many.
  */
 export class AuditLog {
   private readonly deps: AuditLogDeps

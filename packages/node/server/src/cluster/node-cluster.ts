@@ -17,8 +17,8 @@ export interface NodeClusterDeps {
 }
 
 /**
- * Cluster access for embedded services, such as the scheduler. It uses the connections between nodes, so it needs neither a listener
- * address nor credentials. The caller must close each client.
+ * Cluster access for embedded services, such as the scheduler. It uses the connections between nodes, so it needs
+ * neither a listener address nor credentials. The caller must close each client.
  */
 export class NodeCluster {
   readonly broker: Broker

@@ -7,7 +7,9 @@ export interface HttpLimits {
    * the one that has waited longest for a response.
    */
   readonly connections: number
-  /** The maximum number of concurrent requests, excluding probes. It ensures that some connection can always be evicted. */
+  /**
+   * The maximum number of concurrent requests, excluding probes. It ensures that some connection can always be evicted.
+   */
   readonly answers: number
 }
 

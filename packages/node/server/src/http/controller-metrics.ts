@@ -45,7 +45,10 @@ const METRICS = {
 
 const BALANCER_STATES = ['off', 'balanced', 'moving', 'waiting', 'blocked'] as const
 
-/** A voter that has not responded for this long is treated as offline. The active controller contacts each one several times a second. */
+/**
+ * A voter that has not responded for this long is treated as offline. The active controller contacts each one several
+ * times a second.
+ */
 const OFFLINE_AFTER_MS = 5_000
 
 /** Adds the metrics of a controller. */

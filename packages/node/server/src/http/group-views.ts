@@ -9,7 +9,8 @@ export function isoTime(ms: number | null): string | null {
 }
 
 /**
- * JSON has no infinity, so `secondsToRetention` is null both if it is unknown and if no record will be lost. `losesRecords` distinguishes the two.
+ * JSON has no infinity, so `secondsToRetention` is null both if it is unknown and if no record will be lost.
+ * `losesRecords` distinguishes the two.
  */
 function retention(seconds: number | null): { secondsToRetention: number | null; losesRecords: boolean | null } {
   const comes = seconds !== null && Number.isFinite(seconds)

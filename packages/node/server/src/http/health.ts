@@ -143,7 +143,8 @@ export class Health {
       if (leader === -1 || isr.includes(this.nodeId) || addingReplicas.includes(this.nodeId)) continue
       const directory = directories[replicas.indexOf(this.nodeId)]
       if (broker !== undefined && directory !== undefined && isOffline(broker, directory)) onOfflineDisks++
-      // Waiting would not help: the partition rejects writes, and this replica cannot copy any, until somebody frees disk space.
+      // Waiting would not help: the partition rejects writes, and this replica cannot copy any, until somebody frees
+      // disk space.
       else if ([leader, this.nodeId].every((id) => isOnFullDisk(image, partition, id))) withoutSpace++
       else copied++
     }

@@ -25,7 +25,10 @@ import { LazyLog } from './lazy-log.ts'
 const LIMITS: HttpLimits = { connections: 1000, answers: Infinity }
 /** The response deadline. It is shorter than client timeouts, so that clients receive the reason for a failure. */
 const RESPONSE_TIMEOUT_MS = 8_000
-/** How long the client retries a failed request. Shorter than `RESPONSE_TIMEOUT_MS`, so that the response can give the reason. */
+/**
+ * How long the client retries a failed request. Shorter than `RESPONSE_TIMEOUT_MS`, so that the response can give the
+ * reason.
+ */
 const RETRY_MS = 4_000
 /** How long shutdown waits for requests in progress, which may be stuck waiting for the cluster. */
 const SHUTDOWN_GRACE_MS = 1_000

@@ -9,8 +9,9 @@ const TIMEOUT_MS = 5_000
 const MIN_INTERVAL_MS = 30_000
 
 /**
- * The signing keys of a token issuer (JWKS), from an HTTP URL or a file. They stay cached while the source is unreadable or empty. A key that the
- * issuer has rotated out stays valid until the next regular refresh, because clients still have tokens that it signed.
+ * The signing keys of a token issuer (JWKS), from an HTTP URL or a file. They stay cached while the source is
+ * unreadable or empty. A key that the issuer has rotated out stays valid until the next regular refresh, because
+ * clients still have tokens that it signed.
  */
 export class IssuerKeys {
   private readonly url: URL
@@ -33,7 +34,8 @@ export class IssuerKeys {
   async current(log?: Logger): Promise<JWTVerifyGetKey> {
     if (this.find === null || performance.now() >= this.nextMs) {
       const reading = this.read(log)
-      // After a failure the cached keys are used immediately, so that an unresponsive endpoint does not delay authentication.
+      // After a failure the cached keys are used immediately, so that an unresponsive endpoint does not delay
+      // authentication.
       if (this.find === null || this.failure === null || this.refreshMs === 0) await reading
     }
     if (this.find !== null) return this.find

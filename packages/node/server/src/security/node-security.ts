@@ -45,7 +45,10 @@ export interface SecurityInput {
   readonly interBroker: { readonly protocol: string; readonly source: string }
 }
 
-/** Reads all TLS and authentication settings. Reports everything that would make the node less secure than its configuration implies. */
+/**
+ * Reads all TLS and authentication settings. Reports everything that would make the node less secure than its
+ * configuration implies.
+ */
 export function readSecurity(input: SecurityInput, report: Report): NodeSecurity {
   const { settings, clients, used } = input
   const listeners = new Map(

@@ -23,7 +23,9 @@ export interface Remote<Methods> {
   notify<Name extends keyof Methods & string>(method: Name, ...args: Args<Methods[Name]>): void
 }
 
-/** One end of the RPC connection between a node and its services. Both ends serve methods and call those of the other. */
+/**
+ * One end of the RPC connection between a node and its services. Both ends serve methods and call those of the other.
+ */
 export class Channel {
   private readonly send: (message: ChannelMessage) => void
   private readonly methods: Record<string, (...args: readonly unknown[]) => unknown> = {}

@@ -49,7 +49,9 @@ interface Source {
   readonly logs: readonly SavedLog[]
 }
 
-/** Copies a topic of a restore point into a new topic of the running cluster, or continues an earlier attempt to do so. */
+/**
+ * Copies a topic of a restore point into a new topic of the running cluster, or continues an earlier attempt to do so.
+ */
 export async function restoreTopic(
   context: RestoreContext,
   request: RestoreClusterRequest,

@@ -1,5 +1,6 @@
-// A gateway stands between a node and one client connection. It enforces the API versions and the request size of a service, and lets an
-// interceptor replace requests and responses. Every response comes from the node, so that their order is kept.
+// A gateway stands between a node and one client connection. It enforces the API versions and the request size of a
+// service, and lets an interceptor replace requests and responses. Every response comes from the node, so that their
+// order is kept.
 import { setImmediate } from 'node:timers'
 import { type ByteHandler, type ByteStream, type ByteStreams, ErrorCode, type Logger } from '@millrace/base'
 import {

@@ -22,7 +22,10 @@ const MAX_CONNECTS_PER_SECOND = 20
 const MECHANISMS = ['OAUTHBEARER', 'SCRAM-SHA-512']
 const DENIED_PRODUCER_ID = { errorCode: ErrorCode.CLUSTER_AUTHORIZATION_FAILED, producerId: -1, producerEpoch: -1 }
 
-/** The IAM authentication of one MSK broker. It checks a client's token, and logs in to the node with PLAIN on its behalf. */
+/**
+ * The IAM authentication of one MSK broker. It checks a client's token, and logs in to the node with PLAIN on its
+ * behalf.
+ */
 export class IamListener {
   private readonly users: IamUsers
   /** The times of the connections accepted within the last second. */

@@ -1,4 +1,5 @@
-// The ACLs under which the requests of `requests.ts` are sent: none, each operation allowed alone, and each denied while everything else is allowed.
+// The ACLs under which the requests of `requests.ts` are sent: none, each operation allowed alone, and each denied
+// while everything else is allowed.
 import { type Acl, CLUSTER_NAME, Operation, ResourceType } from '@millrace/security'
 import { TOPIC } from './requests.ts'
 

@@ -15,7 +15,9 @@ function expecting(results: readonly Result[], more: Partial<Expectation> = {}):
   return { results, guarantee: 'at-least-once', ignore: [], orderedTopics: ['invoices'], ...more }
 }
 
-/** What happens before a record is handled: nothing, a crash that replays some records, or one that skips the record. */
+/**
+ * What happens before a record is handled: nothing, a crash that replays some records, or one that skips the record.
+ */
 const STEP = fc.record({
   key: fc.nat(2),
   replays: fc.constantFrom(0, 0, 0, 1, 3),

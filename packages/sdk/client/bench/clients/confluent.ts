@@ -19,7 +19,10 @@ interface Consumer extends EventEmitter {
   consume(count: number, done: (error: Error | null, messages?: readonly { readonly value: Buffer }[]) => void): void
 }
 
-/** The part of @confluentinc/kafka-javascript that is used here: its callback API, which is twice as fast as the one with promises. */
+/**
+ * The part of @confluentinc/kafka-javascript that is used here: its callback API, which is twice as fast as the one
+ * with promises.
+ */
 interface Confluent {
   readonly Producer: new (options: object) => Producer
   readonly KafkaConsumer: new (options: object, topicOptions: object) => Consumer

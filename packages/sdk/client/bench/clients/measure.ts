@@ -43,7 +43,10 @@ export interface BenchProducer {
 export interface BenchClient {
   /** Creates a producer tuned for `aim`. With `latency`, each record is awaited before the next is sent. */
   producer(topic: string, aim: 'latency' | 'throughput'): Promise<BenchProducer>
-  /** Reads a topic from its start without a group, and calls `onRecord` with the size of each value, until the process ends. */
+  /**
+   * Reads a topic from its start without a group, and calls `onRecord` with the size of each value, until the process
+   * ends.
+   */
   readonly read: ((topic: string, onRecord: (bytes: number) => void) => Promise<unknown>) | null
   readInGroup(topic: string, group: string, onRecord: (bytes: number) => void): Promise<unknown>
 }

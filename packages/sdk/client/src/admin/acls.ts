@@ -117,7 +117,10 @@ export class AclAdmin {
     unwrapAll('ACLs', outcomes)
   }
 
-  /** Deletes the ACLs that match any of the filters, and returns them per filter. Rejects with `BatchError` if any filter fails. */
+  /**
+   * Deletes the ACLs that match any of the filters, and returns them per filter. Rejects with `BatchError` if any
+   * filter fails.
+   */
   async delete(filters: readonly AclFilter[], options: CallOptions = {}): Promise<readonly (readonly Acl[])[]> {
     check('admin.acls.delete', ACLS.delete, { filters, options })
     const outcomes = await this.calls.run(options, (call) =>

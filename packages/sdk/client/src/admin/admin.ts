@@ -58,10 +58,11 @@ import {
 import { TransactionAdmin } from './transactions.ts'
 
 /**
- * Describes and changes a cluster. Calls are retried within the client's `retryTimeoutMs`, for example when the controller changes; the last argument of
- * each accepts `signal` and `timeoutMs`. They reject with `KafkaError` if a broker returns an error, and with `TimeoutError` if no broker responds. If
- * the response to a change was lost and the retry finds the change applied, the call succeeds. A call with several items rejects with `BatchError` if some
- * of them fail; the error holds the results of the others.
+ * Describes and changes a cluster. Calls are retried within the client's `retryTimeoutMs`, for example when the
+ * controller changes; the last argument of each accepts `signal` and `timeoutMs`. They reject with `KafkaError` if a
+ * broker returns an error, and with `TimeoutError` if no broker responds. If the response to a change was lost and the
+ * retry finds the change applied, the call succeeds. A call with several items rejects with `BatchError` if some of
+ * them fail; the error holds the results of the others.
  */
 export class Admin extends BackupAdmin {
   /** Lists, describes, changes and deletes consumer groups and share groups. */
@@ -144,8 +145,8 @@ export class Admin extends BackupAdmin {
   }
 
   /**
-   * Like `listTopics`, but in pages of about 2,000 partitions, so that a large cluster does not block the event loop. Brokers before Kafka 3.8
-   * return a single page. The options apply to each page.
+   * Like `listTopics`, but in pages of about 2,000 partitions, so that a large cluster does not block the event loop.
+   * Brokers before Kafka 3.8 return a single page. The options apply to each page.
    */
   async *topicPages(options: CallOptions = {}): AsyncGenerator<readonly TopicMetadata[], void, undefined> {
     check('admin.topicPages', ADMIN.topicPages, { options })
@@ -158,13 +159,19 @@ export class Admin extends BackupAdmin {
     }
   }
 
-  /** The current metadata of a topic. Rejects immediately with `KafkaError` UNKNOWN_TOPIC_OR_PARTITION if it does not exist. */
+  /**
+   * The current metadata of a topic. Rejects immediately with `KafkaError` UNKNOWN_TOPIC_OR_PARTITION if it does not
+   * exist.
+   */
   async describeTopic(topic: TopicRef, options: CallOptions = {}): Promise<TopicMetadata> {
     check('admin.describeTopic', ADMIN.describeTopic, { topic, options })
     return unwrapOne(await this.calls.run(options, (call) => describeTopics(call, [topic])))
   }
 
-  /** The operations on an existing topic for which this client is authorized; null if the broker is too old to report them. */
+  /**
+   * The operations on an existing topic for which this client is authorized; null if the broker is too old to report
+   * them.
+   */
   async authorizedTopicOperations(
     topic: string,
     options: CallOptions = {},
@@ -180,8 +187,9 @@ export class Admin extends BackupAdmin {
   }
 
   /**
-   * Reassigns partitions to other brokers, or cancels reassignments (KIP-455). Resolves when the controller has accepted them, not when the data is
-   * copied: use `reassignments` to track that. Rejects with the error of the first failed partition; other partitions' reassignments may have started.
+   * Reassigns partitions to other brokers, or cancels reassignments (KIP-455). Resolves when the controller has
+   * accepted them, not when the data is copied: use `reassignments` to track that. Rejects with the error of the first
+   * failed partition; other partitions' reassignments may have started.
    */
   async reassign(topic: string, moves: readonly PartitionMove[], options: CallOptions = {}): Promise<void> {
     check('admin.reassign', ADMIN.reassign, { topic, moves, options })
@@ -203,8 +211,8 @@ export class Admin extends BackupAdmin {
   }
 
   /**
-   * Elects leaders for these partitions, or for all that need it. Returns the partitions that have a new leader. Rejects with `BatchError` if
-   * a partition has no replica that can become its leader.
+   * Elects leaders for these partitions, or for all that need it. Returns the partitions that have a new leader.
+   * Rejects with `BatchError` if a partition has no replica that can become its leader.
    */
   async electLeaders(
     election: Election,
@@ -279,7 +287,10 @@ export class Admin extends BackupAdmin {
     return this.calls.run(options, (call) => offsets(call, { topic, partition }))
   }
 
-  /** Offsets of several partitions, in input order. Null if a partition does not exist, has no leader, or has no such record. */
+  /**
+   * Offsets of several partitions, in input order. Null if a partition does not exist, has no leader, or has no such
+   * record.
+   */
   async partitionOffsets(
     partitions: readonly TopicPartition[],
     at: OffsetSpec,
@@ -311,7 +322,10 @@ export class Admin extends BackupAdmin {
     return this.calls.run(options, (call) => firstRecords(call, partitions))
   }
 
-  /** The first record at or after a timestamp (milliseconds since the Unix epoch) in each partition of a topic; null if there is none. */
+  /**
+   * The first record at or after a timestamp (milliseconds since the Unix epoch) in each partition of a topic; null if
+   * there is none.
+   */
   async offsetsAt(
     topic: string,
     timestamp: number,
@@ -334,8 +348,9 @@ export class Admin extends BackupAdmin {
   }
 
   /**
-   * Writes an encoded batch unchanged, for tools that mirror topics, and resolves with its base offset when all in-sync replicas have it. A request whose response is
-   * lost is retried, so only a batch with a producer id and a sequence number is written exactly once.
+   * Writes an encoded batch unchanged, for tools that mirror topics, and resolves with its base offset when all in-sync
+   * replicas have it. A request whose response is lost is retried, so only a batch with a producer id and a sequence
+   * number is written exactly once.
    */
   async writeBatch(topicPartition: TopicPartition, batch: Uint8Array, options: CallOptions = {}): Promise<number> {
     check('admin.writeBatch', ADMIN.writeBatch, { topicPartition, batch, options })

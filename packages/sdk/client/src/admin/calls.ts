@@ -11,9 +11,14 @@ import type { Outcome } from './outcomes.ts'
 
 /** Per-call options, which every admin method takes as its last argument. */
 export interface CallOptions {
-  /** Aborts the call, which then rejects with `AbortError`. A change that was already requested may still be applied. */
+  /**
+   * Aborts the call, which then rejects with `AbortError`. A change that was already requested may still be applied.
+   */
   readonly signal?: AbortSignal
-  /** The overall timeout of the call, including retries after retriable errors. Default: retries within the client's `retryTimeoutMs`. */
+  /**
+   * The overall timeout of the call, including retries after retriable errors. Default: retries within the client's
+   * `retryTimeoutMs`.
+   */
   readonly timeoutMs?: number
 }
 
@@ -27,7 +32,10 @@ export class AdminCalls {
     this.pool = pool
   }
 
-  /** Rejects with `AbortError` when `signal` is aborted, or with `TimeoutError` after `timeoutMs`, if `work` is not done by then. */
+  /**
+   * Rejects with `AbortError` when `signal` is aborted, or with `TimeoutError` after `timeoutMs`, if `work` is not done
+   * by then.
+   */
   async run<T>(options: CallOptions, work: (call: AdminCall) => Promise<T>): Promise<T> {
     const { signal, timeoutMs } = options
     if (signal === undefined && timeoutMs === undefined) return work(new AdminCall(this, this.cluster.retryPolicy()))
@@ -82,8 +90,8 @@ export class AdminCall {
   }
 
   /**
-   * Processes several items. `attempt` returns an outcome for each item that it is given; those with retriable errors are retried.
-   * A failed item does not affect the others. Rejects only if the call was aborted or the client closed.
+   * Processes several items. `attempt` returns an outcome for each item that it is given; those with retriable errors
+   * are retried. A failed item does not affect the others. Rejects only if the call was aborted or the client closed.
    */
   async runBatch<I, R>(
     what: string,

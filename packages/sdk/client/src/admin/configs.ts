@@ -31,7 +31,10 @@ const TYPES = { topic: 2, broker: 4, 'broker-logger': 8, 'client-metrics': 16, g
 /** The type of a configurable resource. */
 export type ConfigResourceType = keyof typeof TYPES
 
-/** A configurable resource. The name of a broker and of its loggers is the broker id; a broker without a name means the cluster-wide defaults. */
+/**
+ * A configurable resource. The name of a broker and of its loggers is the broker id; a broker without a name means the
+ * cluster-wide defaults.
+ */
 export interface ConfigResource {
   readonly type: ConfigResourceType
   /** The name of the resource, or the ID of a broker. Leave it out for the defaults of all brokers. */
@@ -48,11 +51,15 @@ export interface ConfigEntry {
   /** Set if the value is a secret, which brokers do not return. */
   readonly sensitive?: true
   readonly documentation: string | null
-  /** With the option `synonyms`: the settings that can supply the value, such as the broker's, in order of precedence. */
+  /**
+   * With the option `synonyms`: the settings that can supply the value, such as the broker's, in order of precedence.
+   */
   readonly synonyms?: readonly ConfigSynonym[]
 }
 
-/** A setting from which another one can inherit its value. Its name and unit may differ, as with `log.retention.hours`. */
+/**
+ * A setting from which another one can inherit its value. Its name and unit may differ, as with `log.retention.hours`.
+ */
 export interface ConfigSynonym {
   readonly name: string
   readonly value: string | null
@@ -74,7 +81,10 @@ const SOURCES = [
 /** Where the value of a setting was set; `topic`: for this topic. */
 export type ConfigSource = (typeof SOURCES)[number]
 
-/** The new value of a setting, which may have a unit, as in `7d` or `10GB`; null restores the default. `append` and `subtract` change a setting that is a list. */
+/**
+ * The new value of a setting, which may have a unit, as in `7d` or `10GB`; null restores the default. `append` and
+ * `subtract` change a setting that is a list.
+ */
 export type ConfigChange = string | null | { readonly append: string } | { readonly subtract: string }
 
 /** New values for settings of a resource. Either all changes of a resource are applied or none. */
@@ -112,7 +122,10 @@ export class ConfigAdmin {
     return unwrapAll('resources', await this.calls.run(options, (call) => describeConfigs(call, resources, options)))
   }
 
-  /** Changes settings of several resources; the others keep their values. Rejects with `BatchError` if any resource fails. */
+  /**
+   * Changes settings of several resources; the others keep their values. Rejects with `BatchError` if any resource
+   * fails.
+   */
   async alter(resources: readonly ConfigChanges[], options: ChangeOptions = {}): Promise<void> {
     check('admin.configs.alter', CONFIGS.alter, { resources, options })
     const { validateOnly } = options
@@ -164,7 +177,10 @@ const TYPE_NAMES: ReadonlyMap<number, ConfigResourceType> = new Map(
 /** The first DescribeConfigs version that can return documentation. */
 const HAS_DOCUMENTATION = 3
 
-/** Queries each named broker for its own settings, because only it knows its configuration file, and any broker for the other resources. */
+/**
+ * Queries each named broker for its own settings, because only it knows its configuration file, and any broker for the
+ * other resources.
+ */
 export function describeConfigs(
   call: AdminCall,
   resources: readonly ConfigResource[],
@@ -287,7 +303,10 @@ function toAlterOp(change: ConfigChange): { readonly configOperation: number; re
     : { configOperation: SUBTRACT, value: change.subtract }
 }
 
-/** Sends one request to each named broker, and one for all other resources. Returns the outcomes in the order of `resources`. */
+/**
+ * Sends one request to each named broker, and one for all other resources. Returns the outcomes in the order of
+ * `resources`.
+ */
 async function byBroker<I extends ConfigResource, R>(
   resources: readonly I[],
   send: (broker: number | null, requested: readonly I[]) => Promise<readonly Outcome<R>[]>,

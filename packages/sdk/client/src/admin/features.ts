@@ -9,7 +9,9 @@ import type { ChangeOptions } from './topics.ts'
 
 const { objectOf, oneOf, optional, recordOf, integerAtLeast } = argument
 
-/** A feature, such as `metadata.version`, with its finalized level and the levels that the responding broker supports. */
+/**
+ * A feature, such as `metadata.version`, with its finalized level and the levels that the responding broker supports.
+ */
 export interface Feature {
   readonly name: string
   /** 0 if the feature is not in use. */
@@ -35,7 +37,10 @@ export interface Finalization {
   readonly level: number
 }
 
-/** Reads and changes the levels of the cluster's features, which an upgrade raises when all brokers have the new version. */
+/**
+ * Reads and changes the levels of the cluster's features, which an upgrade raises when all brokers have the new
+ * version.
+ */
 export class FeatureAdmin {
   private readonly calls: AdminCalls
 

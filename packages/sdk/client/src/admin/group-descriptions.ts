@@ -12,11 +12,17 @@ import type { CallOptions } from './calls.ts'
 /** A group in the list of all groups. */
 export interface GroupListing {
   readonly groupId: string
-  /** `consumer` for consumer groups, `share` for share groups, empty for a group that only has offsets. Other clients, such as Kafka Connect, have their own types. */
+  /**
+   * `consumer` for consumer groups, `share` for share groups, empty for a group that only has offsets. Other clients,
+   * such as Kafka Connect, have their own types.
+   */
   readonly protocolType: string
   /** Empty if the broker does not report it (before Kafka 2.6). */
   readonly state: string
-  /** `classic`, `consumer` or `share`; also `streams` in Apache Kafka. Empty if the broker does not report it (before Kafka 3.8). */
+  /**
+   * `classic`, `consumer` or `share`; also `streams` in Apache Kafka. Empty if the broker does not report it (before
+   * Kafka 3.8).
+   */
   readonly type: string
 }
 
@@ -67,7 +73,10 @@ export interface GroupMember {
   /** The address from which the member connected, with a leading slash as in Kafka. */
   readonly host: string
   readonly rack: string | null
-  /** The assigned partitions, sorted. Empty while a classic group rebalances, and for groups that are not consumer groups. */
+  /**
+   * The assigned partitions, sorted. Empty while a classic group rebalances, and for groups that are not consumer
+   * groups.
+   */
   readonly assignment: readonly TopicPartition[]
   /** The partitions of the target assignment, sorted; null in a classic group and in a share group. */
   readonly target: readonly TopicPartition[] | null
@@ -77,18 +86,30 @@ export interface GroupMember {
   readonly newer: boolean | null
   /** The member's subscribed topics, if requested with `subscriptions`. Empty while a classic group rebalances. */
   readonly subscription?: readonly string[]
-  /** With the option `raw`, in a classic group: the metadata and the assignment as the members encoded them. Empty during a rebalance. */
+  /**
+   * With the option `raw`, in a classic group: the metadata and the assignment as the members encoded them. Empty
+   * during a rebalance.
+   */
   readonly raw?: { readonly metadata: Uint8Array; readonly assignment: Uint8Array }
 }
 
 /** The description of a group. */
 export interface GroupDescription {
   readonly groupId: string
-  /** `classic`: a member assigns the partitions; `consumer`: the coordinator does (KIP-848); `share`: members share partitions (KIP-932). */
+  /**
+   * `classic`: a member assigns the partitions; `consumer`: the coordinator does (KIP-848); `share`: members share
+   * partitions (KIP-932).
+   */
   readonly type: 'classic' | 'consumer' | 'share'
-  /** `consumer` for consumer groups, `share` for share groups, empty for a group that only has offsets. Other clients, such as Kafka Connect, have their own types. */
+  /**
+   * `consumer` for consumer groups, `share` for share groups, empty for a group that only has offsets. Other clients,
+   * such as Kafka Connect, have their own types.
+   */
   readonly protocolType: string
-  /** `Stable`, `Empty`, `PreparingRebalance`, `CompletingRebalance`, `Assigning`, `Reconciling`; `Dead` if the group does not exist. */
+  /**
+   * `Stable`, `Empty`, `PreparingRebalance`, `CompletingRebalance`, `Assigning`, `Reconciling`; `Dead` if the group
+   * does not exist.
+   */
   readonly state: string
   /** The name of the assignor; empty if there is none yet. */
   readonly assignor: string

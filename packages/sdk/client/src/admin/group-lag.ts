@@ -17,7 +17,10 @@ export interface PartitionLag extends TopicPartition {
    * remain. For a share group, it counts the unfinished records. Null if `offset` or `end` is null.
    */
   readonly lag: number | null
-  /** The member that currently owns the partition; null if there is none, and in a share group, whose members share partitions. */
+  /**
+   * The member that currently owns the partition; null if there is none, and in a share group, whose members share
+   * partitions.
+   */
   readonly member: GroupMember | null
 }
 

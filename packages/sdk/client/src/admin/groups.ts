@@ -43,8 +43,8 @@ import { unwrapAll, toChangeOutcome, unwrapOne, type Outcome } from './outcomes.
 import { alterShareOffsets, shareOffsets } from './share-groups.ts'
 
 /**
- * Lists, describes, changes and deletes consumer groups and share groups. Calls find the coordinators of the groups, and are retried while a coordinator changes or
- * loads. They reject with `KafkaError` if a broker returns an error.
+ * Lists, describes, changes and deletes consumer groups and share groups. Calls find the coordinators of the groups,
+ * and are retried while a coordinator changes or loads. They reject with `KafkaError` if a broker returns an error.
  */
 export class GroupAdmin {
   private readonly calls: AdminCalls
@@ -76,8 +76,8 @@ export class GroupAdmin {
   }
 
   /**
-   * Describes groups with their members, in the order of `groupIds`. A group that does not exist has the state `Dead`. If one of several groups
-   * fails, rejects with `BatchError`.
+   * Describes groups with their members, in the order of `groupIds`. A group that does not exist has the state `Dead`.
+   * If one of several groups fails, rejects with `BatchError`.
    */
   async describe(
     groupIds: readonly string[],
@@ -108,7 +108,10 @@ export class GroupAdmin {
     return this.calls.run(options, ({ retryPolicy }) => this.coordinators.queryOne(groupId, ask, retryPolicy))
   }
 
-  /** The committed offsets of a group, sorted; empty if the group does not exist. For a share group, use `admin.shareGroups`. */
+  /**
+   * The committed offsets of a group, sorted; empty if the group does not exist. For a share group, use
+   * `admin.shareGroups`.
+   */
   async offsets(groupId: string, options: GroupOffsetsOptions = {}): Promise<readonly CommittedOffset[]> {
     check('admin.groups.offsets', GROUPS.offsets, { groupId, options })
     return this.calls.run(options, (call) => this.committed(call, groupId, options))
@@ -142,8 +145,9 @@ export class GroupAdmin {
   }
 
   /**
-   * Commits offsets for a group without members, and creates the group if it does not exist. Resolves when they are replicated. Rejects
-   * with UNKNOWN_MEMBER_ID if the group has members. After an error some of the offsets may be committed.
+   * Commits offsets for a group without members, and creates the group if it does not exist. Resolves when they are
+   * replicated. Rejects with UNKNOWN_MEMBER_ID if the group has members. After an error some of the offsets may be
+   * committed.
    */
   async alterOffsets(groupId: string, offsets: readonly NewOffset[], options: GroupOffsetsOptions = {}): Promise<void> {
     const validator = options?.raw === true ? GROUPS.alterRawOffsets : GROUPS.alterOffsets
@@ -151,7 +155,10 @@ export class GroupAdmin {
     await this.calls.run(options, (call) => this.commit(call, groupId, offsets)).catch(rethrowNeeding('read'))
   }
 
-  /** `offsetsOfAll` for tools that mirror offsets between clusters. It also reports which offsets are copies, and which a transaction may still change. */
+  /**
+   * `offsetsOfAll` for tools that mirror offsets between clusters. It also reports which offsets are copies, and which
+   * a transaction may still change.
+   */
   async markedOffsets(
     groupIds: readonly string[],
     options: CallOptions = {},
@@ -198,7 +205,10 @@ export class GroupAdmin {
       .catch(rethrowNeeding('read'))
   }
 
-  /** Deletes committed offsets of a group. Rejects with GROUP_SUBSCRIBED_TO_TOPIC if a member is subscribed to the topic. */
+  /**
+   * Deletes committed offsets of a group. Rejects with GROUP_SUBSCRIBED_TO_TOPIC if a member is subscribed to the
+   * topic.
+   */
   async deleteOffsets(
     groupId: string,
     partitions: readonly TopicPartition[],
@@ -220,7 +230,8 @@ export class GroupAdmin {
   }
 
   /**
-   * Removes some or all members of a classic group. A member that is still running rejoins. Rejects with `BatchError` if any removal fails.
+   * Removes some or all members of a classic group. A member that is still running rejoins. Rejects with `BatchError`
+   * if any removal fails.
    */
   async removeMembers(
     groupId: string,
@@ -368,7 +379,9 @@ export class GroupAdmin {
   }
 }
 
-/** A static member is identified by its instance id alone, so that the request also applies if it has just restarted. */
+/**
+ * A static member is identified by its instance id alone, so that the request also applies if it has just restarted.
+ */
 function toLeavingMember(
   reason = 'removed by an administrator',
 ): (member: MemberRef) => LeaveGroupRequest['members'][number] {

@@ -52,7 +52,10 @@ export interface LogDir {
 
 /** Options of `logDirs.describe`. */
 export interface LogDirOptions extends CallOptions {
-  /** Only the replicas of these partitions are listed; an empty list returns the directories without replicas. Default: all. */
+  /**
+   * Only the replicas of these partitions are listed; an empty list returns the directories without replicas. Default:
+   * all.
+   */
   readonly partitions?: readonly TopicPartition[]
 }
 
@@ -86,7 +89,10 @@ export class LogDirAdmin {
     return unwrapAll('brokers', outcomes).flat()
   }
 
-  /** Moves replicas. Resolves when the moves have begun: `describe` shows their progress. Rejects with `BatchError` if any move fails. */
+  /**
+   * Moves replicas. Resolves when the moves have begun: `describe` shows their progress. Rejects with `BatchError` if
+   * any move fails.
+   */
   async move(moves: readonly LogDirMove[], options: CallOptions = {}): Promise<void> {
     check('admin.logDirs.move', LOG_DIRS.move, { moves, options })
     const outcomes = await this.calls.run(options, (call) =>

@@ -6,7 +6,10 @@ import { byTopic, sortPartitions, type TopicPartition } from '../records/topic-p
 import type { AdminCall } from './calls.ts'
 import { toChangeOutcome, type Outcome } from './outcomes.ts'
 
-/** A partition and its new brokers, the preferred leader first. `replicas` null cancels a reassignment that is in progress. */
+/**
+ * A partition and its new brokers, the preferred leader first. `replicas` null cancels a reassignment that is in
+ * progress.
+ */
 export interface PartitionMove {
   readonly partition: number
   readonly replicas: readonly number[] | null
@@ -64,8 +67,8 @@ export function reassignments(call: AdminCall, wanted?: string): Promise<readonl
 const ELECTIONS = { preferred: 0, unclean: 1 }
 
 /**
- * `preferred`: the first replica of each partition becomes its leader. `unclean`: a replica that is not in sync becomes the leader of a partition
- * that has none, which can lose records.
+ * `preferred`: the first replica of each partition becomes its leader. `unclean`: a replica that is not in sync becomes
+ * the leader of a partition that has none, which can lose records.
  */
 export type Election = keyof typeof ELECTIONS
 

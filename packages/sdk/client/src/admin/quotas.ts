@@ -31,7 +31,10 @@ export interface QuotaChange<Value extends number | string = number> {
   readonly quotas: Readonly<Record<string, Value | null>>
 }
 
-/** Selects quotas: `any` matches every name and the default. Entities with additional components match too, unless `strict` is set. */
+/**
+ * Selects quotas: `any` matches every name and the default. Entities with additional components match too, unless
+ * `strict` is set.
+ */
 export interface QuotaFilter {
   /** Selects the quotas of this user, of the default user (null), or of any user. */
   readonly user?: string | null | { readonly any: true }

@@ -12,7 +12,10 @@ const { flag, objectOf, optional, text, integerAtLeast } = argument
 
 /** Options of the calls that read a restore point. */
 export interface RestorePointOptions extends CallOptions {
-  /** Uses the newest restore point that is not after this time, in milliseconds since the Unix epoch. Default: the newest. */
+  /**
+   * Uses the newest restore point that is not after this time, in milliseconds since the Unix epoch. Default: the
+   * newest.
+   */
   readonly at?: number | Date
   /** Called whenever the work has advanced. */
   readonly onProgress?: (progress: string) => void
@@ -28,7 +31,9 @@ export interface BucketOptions extends CallOptions {
 export interface RestoreOptions extends RestorePointOptions {
   /** Only reports what a restore would do. */
   readonly dryRun?: boolean
-  /** Ignores the restore points, and restores the newest metadata snapshot with all uploaded segments of tiered topics. */
+  /**
+   * Ignores the restore points, and restores the newest metadata snapshot with all uploaded segments of tiered topics.
+   */
   readonly fromSnapshot?: boolean
   /** Takes over the bucket even if the cluster that owns it is still running. */
   readonly force?: boolean
@@ -158,7 +163,10 @@ export interface RestoredPartition {
   readonly countedAt: number | null
   /** The highest timestamp in the last restored segment. Null if it was in the future when the segment was uploaded. */
   readonly lastTimestamp: number | null
-  /** Whether the report's `damage` names this partition. Records below `endOffset` may then be lost too, and `missing` does not count them. */
+  /**
+   * Whether the report's `damage` names this partition. Records below `endOffset` may then be lost too, and `missing`
+   * does not count them.
+   */
   readonly isDamaged: boolean
 }
 

@@ -75,7 +75,10 @@ export class ScramAdmin {
     )
   }
 
-  /** The credentials of certain users, in input order. Rejects with `BatchError` RESOURCE_NOT_FOUND for a user without one. */
+  /**
+   * The credentials of certain users, in input order. Rejects with `BatchError` RESOURCE_NOT_FOUND for a user without
+   * one.
+   */
   async describe(users: readonly string[], options: CallOptions = {}): Promise<readonly ScramUser[]> {
     check('admin.scram.describe', SCRAM.describe, { users, options })
     const outcomes = await this.calls.run(options, (call) =>
@@ -111,8 +114,8 @@ export class ScramAdmin {
   }
 
   /**
-   * Imports credentials from another cluster, so that its users keep their passwords. Only Millrace brokers accept them: Apache Kafka would treat the keys as a
-   * password.
+   * Imports credentials from another cluster, so that its users keep their passwords. Only Millrace brokers accept
+   * them: Apache Kafka would treat the keys as a password.
    */
   async import(credentials: readonly StoredScramCredential[], options: CallOptions = {}): Promise<void> {
     check('admin.scram.import', SCRAM.import, { credentials, options })
@@ -137,7 +140,10 @@ export class ScramAdmin {
     unwrapAll('credentials', outcomes)
   }
 
-  /** Deletes credentials. Rejects with `BatchError` if any credential fails, for example with RESOURCE_NOT_FOUND if it does not exist. */
+  /**
+   * Deletes credentials. Rejects with `BatchError` if any credential fails, for example with RESOURCE_NOT_FOUND if it
+   * does not exist.
+   */
   async delete(credentials: readonly ScramCredential[], options: CallOptions = {}): Promise<void> {
     check('admin.scram.delete', SCRAM.delete, { credentials, options })
     const deletions = credentials.map(({ user, mechanism }) => ({ name: user, mechanism: MECHANISMS[mechanism].code }))

@@ -22,8 +22,8 @@ import { unwrapAll, unwrapOne, type Outcome, captureOutcome } from './outcomes.t
 const { listOf, text } = argument
 
 /**
- * Reads and changes the start offsets of share groups, which have no committed offsets. `admin.groups` lists, describes and deletes share
- * groups like any other. Calls reject with UNSUPPORTED_VERSION if the cluster has no share groups.
+ * Reads and changes the start offsets of share groups, which have no committed offsets. `admin.groups` lists, describes
+ * and deletes share groups like any other. Calls reject with UNSUPPORTED_VERSION if the cluster has no share groups.
  */
 export class ShareGroupAdmin {
   private readonly calls: AdminCalls
@@ -34,7 +34,10 @@ export class ShareGroupAdmin {
     this.coordinators = new Coordinators(calls.cluster, calls.pool, { kind: 'group', operation: 'describe' })
   }
 
-  /** The start offsets of a group with its lag, sorted; empty if the group does not exist. Partitions that it has never fetched are left out. */
+  /**
+   * The start offsets of a group with its lag, sorted; empty if the group does not exist. Partitions that it has never
+   * fetched are left out.
+   */
   async offsets(groupId: string, options: CallOptions = {}): Promise<readonly ShareOffset[]> {
     check('admin.shareGroups.offsets', GROUPS.offsets, { groupId, options })
     return unwrapOne(await this.calls.run(options, (call) => shareOffsets(call, this.coordinators, [groupId])))

@@ -9,7 +9,10 @@ import { idsUnsupported, matchesTopic, isName, reference, formatTopicRef, type T
 
 /** The first DeleteTopics version that can delete by ID as well as by name. */
 const DELETES_BY_ID = 6
-/** How long to wait for the other brokers after the first response. A healthy broker responds from memory, and a deletion must not wait for a stalled one. */
+/**
+ * How long to wait for the other brokers after the first response. A healthy broker responds from memory, and a
+ * deletion must not wait for a stalled one.
+ */
 const LATER_RESPONSES_MS = 100
 
 const GONE = { errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION }
@@ -42,7 +45,10 @@ class TopicDeletion {
   private readonly requested = new Set<TopicRef>()
   private readonly call: AdminCall
   private readonly names: readonly string[]
-  /** The ids that brokers knew before the first request. There are several if a topic was recreated and some brokers have stale metadata. */
+  /**
+   * The ids that brokers knew before the first request. There are several if a topic was recreated and some brokers
+   * have stale metadata.
+   */
   private idsBefore: TopicIds | null = null
 
   constructor(call: AdminCall, names: readonly string[]) {
@@ -101,7 +107,10 @@ function withIds(ref: TopicRef, ids: TopicIds): readonly TopicRef[] {
   return real.length > 0 || known.length === 0 ? real.map((topicId) => ({ topicId })) : [ref]
 }
 
-/** The current topic ids according to all brokers that respond promptly. Rejects if none responds: only a broker can confirm that a topic does not exist. */
+/**
+ * The current topic ids according to all brokers that respond promptly. Rejects if none responds: only a broker can
+ * confirm that a topic does not exist.
+ */
 async function fetchTopicIds(call: AdminCall, names: readonly string[]): Promise<TopicIds> {
   const { cluster } = call
   if (names.length === 0) return new Map()

@@ -42,7 +42,10 @@ export interface ChangeOptions extends CallOptions {
 
 /** Options of `createPartitions`. */
 export interface NewPartitionsOptions extends ChangeOptions {
-  /** For each new partition the brokers with its replicas, the preferred leader first. Default: the controller chooses them. */
+  /**
+   * For each new partition the brokers with its replicas, the preferred leader first. Default: the controller chooses
+   * them.
+   */
   readonly assignments?: readonly (readonly number[])[]
 }
 
@@ -215,7 +218,10 @@ export async function topicsAt(
   return topics
 }
 
-/** Waits until all reachable brokers report the expected partition counts. A timeout is ignored, because the change itself was made. */
+/**
+ * Waits until all reachable brokers report the expected partition counts. A timeout is ignored, because the change
+ * itself was made.
+ */
 async function waitForPropagation(call: AdminCall, wanted: ReadonlyMap<string, number>): Promise<void> {
   if (wanted.size === 0) return
   const { cluster } = call

@@ -32,7 +32,10 @@ export interface TransactionDescription extends TransactionListing {
   readonly partitions: readonly TopicPartition[]
 }
 
-/** Selects transactional ids in one of these states, of these producers, or with a transaction that has been open for this long. */
+/**
+ * Selects transactional ids in one of these states, of these producers, or with a transaction that has been open for
+ * this long.
+ */
 export interface TransactionListOptions extends CallOptions {
   /** Lists only the transactional IDs in one of these states, such as `Ongoing`. Default: all. */
   readonly states?: readonly string[]
@@ -135,7 +138,10 @@ export class TransactionAdmin {
     )
   }
 
-  /** Aborts the open transactions of these transactional ids, and fences their producers. Rejects with `BatchError` if any fails. */
+  /**
+   * Aborts the open transactions of these transactional ids, and fences their producers. Rejects with `BatchError` if
+   * any fails.
+   */
   async fenceProducers(transactionalIds: readonly string[], options: CallOptions = {}): Promise<void> {
     check('admin.transactions.fenceProducers', TRANSACTIONS.fenceProducers, { transactionalIds, options })
     await this.each(transactionalIds, options, async (connection, transactionalId) => {
@@ -150,8 +156,8 @@ export class TransactionAdmin {
   }
 
   /**
-   * Aborts hanging transactions in a partition, so that `read_committed` consumers can continue. Use it only if the coordinator does not complete
-   * them, and `fenceProducers` otherwise. Rejects with `BatchError` if any fails.
+   * Aborts hanging transactions in a partition, so that `read_committed` consumers can continue. Use it only if the
+   * coordinator does not complete them, and `fenceProducers` otherwise. Rejects with `BatchError` if any fails.
    */
   async abort(transactions: readonly OpenTransaction[], options: CallOptions = {}): Promise<void> {
     check('admin.transactions.abort', TRANSACTIONS.abort, { transactions, options })

@@ -1,7 +1,10 @@
 import { ErrorCode, settingValue } from '@millrace/base'
 import { KafkaError } from '../errors.ts'
 
-/** Converts durations and sizes, such as `7d` and `10GB`, into the numbers that brokers take. Throws `KafkaError` INVALID_CONFIG for an ambiguous one. */
+/**
+ * Converts durations and sizes, such as `7d` and `10GB`, into the numbers that brokers take. Throws `KafkaError`
+ * INVALID_CONFIG for an ambiguous one.
+ */
 export function convertUnits<T>(settings: Readonly<Record<string, T>>, what: string): Record<string, T | string> {
   return Object.fromEntries(
     Object.entries(settings).map(([key, given]): [string, T | string] => {

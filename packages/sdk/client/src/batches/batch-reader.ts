@@ -35,7 +35,10 @@ export interface StoredBatches {
   /** The first offset of the oldest open transaction, or the high watermark. */
   readonly lastStableOffset: number
   readonly logStart: number
-  /** The epoch of the leader that was queried. Responses with different epochs may come from replicas that are compacted differently. */
+  /**
+   * The epoch of the leader that was queried. Responses with different epochs may come from replicas that are compacted
+   * differently.
+   */
   readonly leaderEpoch: number
 }
 
@@ -89,8 +92,9 @@ interface Lane {
 }
 
 /**
- * Reads raw batches from any partitions, for tools that mirror topics. It tracks no positions and does not retry: each call reads once. The
- * calls for a broker share two requests: one for the partitions that had batches at the last call, and a long poll for the others.
+ * Reads raw batches from any partitions, for tools that mirror topics. It tracks no positions and does not retry: each
+ * call reads once. The calls for a broker share two requests: one for the partitions that had batches at the last call,
+ * and a long poll for the others.
  */
 export class BatchReader {
   private readonly cluster: Cluster

@@ -36,7 +36,9 @@ export class ApiVersions {
     return new KafkaError(ErrorCode.UNSUPPORTED_VERSION, `${api.name} at ${this.broker}`, detail)
   }
 
-  /** Translates the error of a request that needs a later version than the broker has. Returns other errors as they are. */
+  /**
+   * Translates the error of a request that needs a later version than the broker has. Returns other errors as they are.
+   */
   explain(api: Api, error: unknown): unknown {
     if (!(error instanceof AbsentFieldError)) return error
     return this.unsupported(api, `the broker supports only version ${this.highest(api)}, which lacks ${error.path}`)

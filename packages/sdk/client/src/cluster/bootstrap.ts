@@ -14,7 +14,10 @@ export interface BootstrapOptions {
   readonly discoverBrokers?: DiscoverBrokers
 }
 
-/** The addresses through which the client finds its cluster: the configured ones, and those that `discoverBrokers` returned last. */
+/**
+ * The addresses through which the client finds its cluster: the configured ones, and those that `discoverBrokers`
+ * returned last.
+ */
 export class Bootstrap {
   private readonly options: BootstrapOptions
   private readonly signal: AbortSignal

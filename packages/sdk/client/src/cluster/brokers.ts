@@ -31,8 +31,8 @@ const FAILURE_BACKOFF_MS = 2_000
 const IDLE_MS = 3_600_000
 
 /**
- * The known brokers, and which one to query. A broker that is partitioned from its cluster still responds, with stale leaders and coordinators,
- * and nothing in its response indicates that. So a repeated lookup goes to the next broker.
+ * The known brokers, and which one to query. A broker that is partitioned from its cluster still responds, with stale
+ * leaders and coordinators, and nothing in its response indicates that. So a repeated lookup goes to the next broker.
  */
 export class Brokers {
   private readonly options: ConnectionOptions
@@ -104,8 +104,8 @@ export class Brokers {
   }
 
   /**
-   * Tries these addresses in order until one responds. A rejection, such as an authentication failure, stops the search, unless another address has
-   * `accepted` the client before.
+   * Tries these addresses in order until one responds. A rejection, such as an authentication failure, stops the
+   * search, unless another address has `accepted` the client before.
    */
   sendInOrder<R>(
     addresses: readonly Address[],

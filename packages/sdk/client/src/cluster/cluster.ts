@@ -65,8 +65,9 @@ export class Cluster {
   }
 
   /**
-   * The metadata of a topic, requested if it is missing or stale. Rejects with `KafkaError` UNKNOWN_TOPIC_OR_PARTITION if the brokers do
-   * not know the topic for three seconds, and with `TimeoutError` if no broker responds within the retry timeout.
+   * The metadata of a topic, requested if it is missing or stale. Rejects with `KafkaError` UNKNOWN_TOPIC_OR_PARTITION
+   * if the brokers do not know the topic for three seconds, and with `TimeoutError` if no broker responds within the
+   * retry timeout.
    */
   async topic(name: string, limit: LookupLimit = this.signal): Promise<TopicMetadata> {
     const cachedTopic = this.topics.get(name)
@@ -146,7 +147,10 @@ export class Cluster {
     )
   }
 
-  /** For how many milliseconds the brokers have reported that the topic does not exist; 0 if they know it or were not queried. */
+  /**
+   * For how many milliseconds the brokers have reported that the topic does not exist; 0 if they know it or were not
+   * queried.
+   */
   missingForMs(name: string): number {
     return this.topics.missingForMs(name)
   }
@@ -222,7 +226,10 @@ export class Cluster {
     return pool.connect(address)
   }
 
-  /** Sends a request to one broker after another until one responds, so several may get it. Brokers that failed recently are tried last. */
+  /**
+   * Sends a request to one broker after another until one responds, so several may get it. Brokers that failed recently
+   * are tried last.
+   */
   async sendToAny<Q, R>(
     api: Api<Q, R>,
     request: Versioned<Q>,
@@ -238,7 +245,10 @@ export class Cluster {
     return (await this.brokers.lookUp([subject], { pool: this.pool, send, mayBorrow: true })).response
   }
 
-  /** Lets lookups use the idle connections of a pool whose requests are safe to retry. Returns the function that ends this. */
+  /**
+   * Lets lookups use the idle connections of a pool whose requests are safe to retry. Returns the function that ends
+   * this.
+   */
   lend(pool: ConnectionPool): () => void {
     return this.brokers.lend(pool)
   }
@@ -256,7 +266,9 @@ export class Cluster {
   }
 }
 
-/** Whether these ids belong to different topics. `ZERO_UUID` stands for an unknown id, which can be that of any topic. */
+/**
+ * Whether these ids belong to different topics. `ZERO_UUID` stands for an unknown id, which can be that of any topic.
+ */
 export function areOfDifferentTopics(one: string, other: string): boolean {
   return one !== ZERO_UUID && other !== ZERO_UUID && one !== other
 }

@@ -92,7 +92,10 @@ export interface WantedOffsets {
   readonly requireStable: boolean
 }
 
-/** Fetches offsets from the group coordinator. A partition without a committed offset has -1. Rejects with `KafkaError` if a partition has an error. */
+/**
+ * Fetches offsets from the group coordinator. A partition without a committed offset has -1. Rejects with `KafkaError`
+ * if a partition has an error.
+ */
 export async function fetchCommittedOffsets(
   connection: Connection,
   groupId: string,

@@ -5,7 +5,10 @@ import { Connection, type ConnectionOptions } from './connection.ts'
 
 /** The backoff after a broker has rejected the client, so that a wrong password does not flood it with attempts. */
 const REJECTED_BACKOFF_MS = 1_000
-/** The backoff after two consecutive failed connection attempts. Calls for many partitions would otherwise reconnect in a tight loop. */
+/**
+ * The backoff after two consecutive failed connection attempts. Calls for many partitions would otherwise reconnect in
+ * a tight loop.
+ */
 const RECONNECT = { backoffMs: 50, backoffMaxMs: 500 }
 
 /** Consecutive failed connection attempts. */
@@ -16,8 +19,9 @@ interface Failures {
 }
 
 /**
- * One connection to each broker. Producers, consumers, admin and metadata requests have their own pools, because a broker handles the
- * requests of a connection sequentially: a fetch that waits for records would delay all requests after it.
+ * One connection to each broker. Producers, consumers, admin and metadata requests have their own pools, because a
+ * broker handles the requests of a connection sequentially: a fetch that waits for records would delay all requests
+ * after it.
  */
 export class ConnectionPool {
   private readonly options: ConnectionOptions

@@ -46,19 +46,19 @@ export const PROMPT_MS = 5_000
 export const SOFTWARE = { clientSoftwareName: CLIENT_SOFTWARE, clientSoftwareVersion: VERSION }
 
 /**
- * A connection to a broker. It starts with an ApiVersions request and, if needed, SASL authentication. Responses arrive in the order in which the requests
- * were sent.
+ * A connection to a broker. It starts with an ApiVersions request and, if needed, SASL authentication. Responses arrive
+ * in the order in which the requests were sent.
  */
 export class Connection {
   readonly address: Address
   /**
-   * Resolves when the API versions are known and the client is authenticated. Rejects with `ConnectionError`, `TimeoutError`, `ProtocolError`,
-   * `CertificateError` or `KafkaError`.
+   * Resolves when the API versions are known and the client is authenticated. Rejects with `ConnectionError`,
+   * `TimeoutError`, `ProtocolError`, `CertificateError` or `KafkaError`.
    */
   readonly ready: Promise<this>
   /**
-   * The timeout of requests that a broker serves from memory. It doubles with each consecutive connection that has timed out, up to `requestTimeoutMs`, so
-   * that a broker that is merely slow is eventually reached.
+   * The timeout of requests that a broker serves from memory. It doubles with each consecutive connection that has
+   * timed out, up to `requestTimeoutMs`, so that a broker that is merely slow is eventually reached.
    */
   readonly promptMs: number
   private readonly socket: ClientSocket
@@ -139,7 +139,9 @@ export class Connection {
     return this.options.world.now() - this.respondedAt < PROMPT_MS
   }
 
-  /** The highest version of an API that both sides support. Throws `KafkaError` UNSUPPORTED_VERSION if there is none. */
+  /**
+   * The highest version of an API that both sides support. Throws `KafkaError` UNSUPPORTED_VERSION if there is none.
+   */
   version(api: Api): number {
     const version = this.versions.highest(api)
     if (version === null) throw this.versions.unsupported(api)
@@ -157,7 +159,8 @@ export class Connection {
   }
 
   /**
-   * Rejects with `TimeoutError` if there is no response in time. The connection is then closed, because later responses would have to wait for this one.
+   * Rejects with `TimeoutError` if there is no response in time. The connection is then closed, because later responses
+   * would have to wait for this one.
    */
   async send<Q, R>(api: Api<Q, R>, request: Versioned<Q>, timeoutMs = this.options.requestTimeoutMs): Promise<R> {
     const version = this.version(api)

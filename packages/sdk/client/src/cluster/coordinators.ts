@@ -62,7 +62,10 @@ export const COORDINATOR_ERRORS: ReadonlySet<number> = new Set([
   ErrorCode.NOT_COORDINATOR,
 ])
 
-/** Finds the coordinators of groups, or of transactional ids. A known coordinator is used until it rejects a request, cannot be reached or leaves the cluster. */
+/**
+ * Finds the coordinators of groups, or of transactional ids. A known coordinator is used until it rejects a request,
+ * cannot be reached or leaves the cluster.
+ */
 export class Coordinators {
   private readonly cluster: Cluster
   private readonly pool: ConnectionPool
@@ -145,8 +148,8 @@ export class Coordinators {
   }
 
   /**
-   * Sends a request for one group, retrying while the coordinator moves or loads. Other errors are left to the caller. Rejects with `ClosedError` when the
-   * signal is aborted; an in-flight request may still be executed.
+   * Sends a request for one group, retrying while the coordinator moves or loads. Other errors are left to the caller.
+   * Rejects with `ClosedError` when the signal is aborted; an in-flight request may still be executed.
    */
   send<Q, R extends ErrorFields>(
     groupId: string,

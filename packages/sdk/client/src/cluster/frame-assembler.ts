@@ -4,7 +4,10 @@ const SHARED_BYTES = 64 * 1024
 /** The first two bytes of the alert with which a TLS listener responds to plaintext. */
 const TLS_ALERT = 0x1503
 
-/** Splits a stream into frames, each with an int32 length prefix. The stream is read into `readBuffer`, so that large frames are not copied. */
+/**
+ * Splits a stream into frames, each with an int32 length prefix. The stream is read into `readBuffer`, so that large
+ * frames are not copied.
+ */
 export class FrameAssembler {
   private readonly maxFrameBytes: number
   private readonly deliver: (frame: Uint8Array) => void

@@ -17,8 +17,8 @@ export interface Watch {
 }
 
 /**
- * Connects and sends, but fails with `ConnectionError` as soon as another broker has taken over. A broker that is merely slow gets the full timeout of the
- * request.
+ * Connects and sends, but fails with `ConnectionError` as soon as another broker has taken over. A broker that is
+ * merely slow gets the full timeout of the request.
  */
 export async function unlessMoved<R>(
   { world, options }: Cluster,

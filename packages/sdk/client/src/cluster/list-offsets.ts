@@ -12,11 +12,17 @@ const { objectOf, optional, integerAtLeast } = argument
 
 /** The timestamp that requests the first offset. */
 export const EARLIEST = -2
-/** The timestamp that requests the end: the offset after the last record, or the last stable offset if only committed records are read. */
+/**
+ * The timestamp that requests the end: the offset after the last record, or the last stable offset if only committed
+ * records are read.
+ */
 export const LATEST = -1
 /** The debugging replica id, for which a broker returns its log end offset. */
 const DEBUGGING_REPLICA = -2
-/** The other special timestamps, with the first ListOffsets version that supports them: an older broker would treat them as real timestamps. */
+/**
+ * The other special timestamps, with the first ListOffsets version that supports them: an older broker would treat them
+ * as real timestamps.
+ */
 const KNOWN_SINCE: ReadonlyMap<number, number> = new Map([
   [-3, 7],
   [-4, 8],
@@ -24,7 +30,10 @@ const KNOWN_SINCE: ReadonlyMap<number, number> = new Map([
   [-6, 11],
 ])
 
-/** Where to start: the earliest, the latest or a specific offset, or the first record at or after a timestamp (milliseconds since the Unix epoch). */
+/**
+ * Where to start: the earliest, the latest or a specific offset, or the first record at or after a timestamp
+ * (milliseconds since the Unix epoch).
+ */
 export type StartPosition = 'earliest' | 'latest' | { readonly offset: number } | { readonly timestamp: number }
 
 export const START_POSITION: argument.Validator = {
@@ -105,7 +114,9 @@ export async function listOffsets(
   return queries.map((query) => found.get(query) as FoundOffset)
 }
 
-/** Finds the start offsets, in the order of `starts`. A timestamp after the last record gives the end of the partition. */
+/**
+ * Finds the start offsets, in the order of `starts`. A timestamp after the last record gives the end of the partition.
+ */
 export async function startOffsets(
   cluster: Cluster,
   starts: readonly { readonly topic: string; readonly partition: number; readonly from: StartPosition }[],
@@ -155,7 +166,9 @@ function toQueryTimestamp(from: StartPosition): number | null {
   return 'offset' in from ? null : from.timestamp
 }
 
-/** Like `listOffsets`, but returns null for partitions that do not exist or have no leader, and does not wait for them. */
+/**
+ * Like `listOffsets`, but returns null for partitions that do not exist or have no leader, and does not wait for them.
+ */
 export async function listAvailableOffsets(
   cluster: Cluster,
   queries: readonly OffsetQuery[],

@@ -79,7 +79,10 @@ export class MetadataCache {
     return this.topics.get(name)
   }
 
-  /** For how many milliseconds the brokers have reported that the topic does not exist; 0 if they know it or were not queried. */
+  /**
+   * For how many milliseconds the brokers have reported that the topic does not exist; 0 if they know it or were not
+   * queried.
+   */
   missingForMs(name: string): number {
     const since = this.missing.get(name)
     return since === undefined ? 0 : this.world.now() - since
@@ -91,8 +94,8 @@ export class MetadataCache {
   }
 
   /**
-   * Whether a broker contradicts another one about a topic's id. Ids are unordered, so either broker may have the stale metadata. Only the
-   * responses of a single broker are ordered.
+   * Whether a broker contradicts another one about a topic's id. Ids are unordered, so either broker may have the stale
+   * metadata. Only the responses of a single broker are ordered.
    */
   isDisputed(topic: MetadataTopic, broker: number): boolean {
     const name = topic.name ?? ''

@@ -38,7 +38,10 @@ export class MetadataRequests {
     this.deps = deps
   }
 
-  /** Updates these topics and the brokers, and resolves with the errors of topics. With `creates` a cluster may create missing topics. */
+  /**
+   * Updates these topics and the brokers, and resolves with the errors of topics. With `creates` a cluster may create
+   * missing topics.
+   */
   async update(names: readonly string[], { creates = false } = {}): Promise<TopicErrors> {
     const { brokers, topics } = this.deps
     const request = this.request(names, { creates })
@@ -147,7 +150,10 @@ function topicName({ name }: MetadataTopic): string {
   return name ?? ''
 }
 
-/** The broker that has responded; -1 if it was reached at an address other than its own, such as that of a load balancer. */
+/**
+ * The broker that has responded; -1 if it was reached at an address other than its own, such as that of a load
+ * balancer.
+ */
 function respondingBroker({ response, from }: Metadata): number {
   const isRequested = (broker: Address): boolean => formatAddress(broker) === formatAddress(from)
   return response.brokers.find(isRequested)?.nodeId ?? -1

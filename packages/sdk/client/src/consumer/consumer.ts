@@ -22,9 +22,10 @@ export interface ConsumerPosition {
 }
 
 /**
- * Reads assigned partitions, without a consumer group. It can be iterated once: `for await (const record of consumer)`. Each record of a partition is
- * returned once, in offset order. The next records are prefetched while the current ones are processed. The consumer continues when leaders
- * change and brokers restart. The iteration rejects with `KafkaError` or `TimeoutError`, and with `ProtocolError` for corrupt batches.
+ * Reads assigned partitions, without a consumer group. It can be iterated once: `for await (const record of consumer)`.
+ * Each record of a partition is returned once, in offset order. The next records are prefetched while the current ones
+ * are processed. The consumer continues when leaders change and brokers restart. The iteration rejects with
+ * `KafkaError` or `TimeoutError`, and with `ProtocolError` for corrupt batches.
  */
 export class Consumer<K = Uint8Array, V = Uint8Array> implements AsyncIterable<ConsumedRecord<K, V>> {
   private readonly cluster: Cluster
@@ -69,8 +70,8 @@ export class Consumer<K = Uint8Array, V = Uint8Array> implements AsyncIterable<C
   }
 
   /**
-   * The next offset of each assigned partition, after gaps and control records. The list is empty until the first record
-   * is requested. It omits a partition whose start is not known yet, for example because it has no leader.
+   * The next offset of each assigned partition, after gaps and control records. The list is empty until the first
+   * record is requested. It omits a partition whose start is not known yet, for example because it has no leader.
    */
   get position(): readonly ConsumerPosition[] {
     const { current } = this.loop
@@ -86,8 +87,9 @@ export class Consumer<K = Uint8Array, V = Uint8Array> implements AsyncIterable<C
   }
 
   /**
-   * Returns the same records in batches, each of one partition, which is faster. Use it instead of iterating the consumer. With `includeEmpty`, an empty
-   * batch reports that `position` has passed transaction markers or aborted records.
+   * Returns the same records in batches, each of one partition, which is faster. Use it instead of iterating the
+   * consumer. With `includeEmpty`, an empty batch reports that `position` has passed transaction markers or aborted
+   * records.
    */
   batches({ includeEmpty = false }: { readonly includeEmpty?: boolean } = {}): AsyncIterable<
     readonly ConsumedRecord<K, V>[]
@@ -101,8 +103,8 @@ export class Consumer<K = Uint8Array, V = Uint8Array> implements AsyncIterable<C
   }
 
   /**
-   * Seeks to another position. Fetched records that were not returned yet are discarded. Resolves with the new offset. With
-   * `until: 'end'` the end does not change. Rejects with `KafkaError` if the partition is not assigned.
+   * Seeks to another position. Fetched records that were not returned yet are discarded. Resolves with the new offset.
+   * With `until: 'end'` the end does not change. Rejects with `KafkaError` if the partition is not assigned.
    */
   async seek(
     topicPartition: { readonly topic: string; readonly partition: number },

@@ -125,7 +125,10 @@ export class Cursor {
   }
 }
 
-/** A consumer's ownership of a partition, from assignment until it is revoked or lost: the state that outlives its cursors. */
+/**
+ * A consumer's ownership of a partition, from assignment until it is revoked or lost: the state that outlives its
+ * cursors.
+ */
 export class OwnedPartition implements TopicPartition {
   readonly topic: string
   readonly partition: number

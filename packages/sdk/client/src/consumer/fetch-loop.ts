@@ -38,7 +38,10 @@ const SLICE_MS = 20
  */
 const PLANNED_PER_MS = 100
 
-/** Moves a consumer's records from the brokers to the application: supplies the scheduler with a clock, and executes its decisions. */
+/**
+ * Moves a consumer's records from the brokers to the application: supplies the scheduler with a clock, and executes its
+ * decisions.
+ */
 export class FetchLoop {
   readonly scheduler: Scheduler
   readonly settings: FetchSettings
@@ -111,7 +114,10 @@ export class FetchLoop {
     this.changed()
   }
 
-  /** Seeks, and resolves with the new offset. No record of the partition is dispatched meanwhile. The last of several calls wins. */
+  /**
+   * Seeks, and resolves with the new offset. No record of the partition is dispatched meanwhile. The last of several
+   * calls wins.
+   */
   async seek(topicPartition: TopicPartition, to: StartPosition): Promise<number> {
     const owner = this.assigned(topicPartition)
     const isByKey = this.scheduler.mode.order === 'key'
@@ -126,7 +132,8 @@ export class FetchLoop {
       const offset = await seeking
       const { topicId, range } = owner.cursor
       if (owner.seeking !== seeking || !owner.isHeld) return offset
-      // A forward seek keeps the start of the open transaction, so that an abort still redelivers its records, including the current ones.
+      // A forward seek keeps the start of the open transaction, so that an abort still redelivers its records,
+      // including the current ones.
       if (owner.firstUncommitted !== null && offset <= owner.firstUncommitted.offset) owner.firstUncommitted = null
       owner.replaceCursor({
         topicId:

@@ -47,7 +47,10 @@ const DETECTS_DIVERGENCE = 12
 /** The offset from which a partition is read. */
 export interface FetchPosition extends IdentifiedPartition {
   readonly next: number
-  /** The leader epoch of the preceding batch. The broker returns `divergingEpoch` if that batch was truncated from its log. */
+  /**
+   * The leader epoch of the preceding batch. The broker returns `divergingEpoch` if that batch was truncated from its
+   * log.
+   */
   readonly epoch?: number
   /** Whether the request goes to a follower of the partition. */
   readonly fromFollower?: boolean
@@ -65,7 +68,10 @@ export interface FetchQuery {
 
 type QueryOptions = Pick<FetchSettings, 'maxWaitMs' | 'minBytes' | 'maxPartitionBytes' | 'committedOnly'>
 
-/** Fetches records from a broker. Rejects with `KafkaError` if the whole request has an error, and with `ConnectionError` when an unresponsive leader is replaced. */
+/**
+ * Fetches records from a broker. Rejects with `KafkaError` if the whole request has an error, and with
+ * `ConnectionError` when an unresponsive leader is replaced.
+ */
 export async function fetchRecords(
   { cluster, pool }: { readonly cluster: Cluster; readonly pool: ConnectionPool },
   { broker, ...query }: FetchQuery,

@@ -48,7 +48,8 @@ interface FetcherDeps {
 
 /**
  * Sends Fetch requests, at most one at a time to each broker, and buffers the records in the queues of the cursors.
- * The `Scheduler` chooses the partitions, `ReadReplicas` the broker, and the `OffsetFetcher` finds positions that are unknown or out of range.
+ * The `Scheduler` chooses the partitions, `ReadReplicas` the broker, and the `OffsetFetcher` finds positions that are
+ * unknown or out of range.
  */
 export class Fetcher {
   /** The error that stopped fetching. */
@@ -232,10 +233,13 @@ export class Fetcher {
    * The leader's log was truncated below the position (KIP-320). Its `endOffset` alone can be too high:
    *
    * 1. The consumer reads offsets 0 to 79 of epoch 4, then 80 to 99 of epoch 5.
-   * 2. An unclean election picks the leader of epoch 4 again. It has offsets 80 to 89 of epoch 4, which it never replicated.
-   * 3. It responds that epoch 4 ends at offset 90. Continuing there would skip ten records that the consumer has not seen.
+   * 2. An unclean election picks the leader of epoch 4 again. It has offsets 80 to 89 of epoch 4, which it never
+   *    replicated.
+   * 3. It responds that epoch 4 ends at offset 90. Continuing there would skip ten records that the consumer has not
+   *    seen.
    *
-   * So if the leader does not have the consumer's last epoch, the logs agree at most up to the start of that epoch, here 80.
+   * So if the leader does not have the consumer's last epoch, the logs agree at most up to the start of that epoch,
+   * here 80.
    */
   private handleDivergence(cursor: Cursor, { epoch, endOffset }: PartitionData['divergingEpoch']): void {
     const { fetched, epochStart } = cursor.queue
@@ -307,7 +311,10 @@ export class Fetcher {
     else void this.lookUp(cursor, () => this.offsetFetcher.resetPosition(cursor, truncatedTo))
   }
 
-  /** Looks up offsets for a cursor, which is not fetched meanwhile. Never rejects: after an error the cursor is retried later. */
+  /**
+   * Looks up offsets for a cursor, which is not fetched meanwhile. Never rejects: after an error the cursor is retried
+   * later.
+   */
   private async lookUp(cursor: Cursor, find: () => Promise<void>): Promise<void> {
     const { signal, fetchLoop } = this.deps
     cursor.inFlight = true

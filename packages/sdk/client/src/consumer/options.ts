@@ -30,7 +30,10 @@ export interface ConsumerOptions<K = Uint8Array, V = Uint8Array> extends Decodin
    * requests and adds latency. Default 1: a broker responds as soon as there is a record.
    */
   readonly minBytes?: number
-  /** Reads from a replica in this rack or availability zone, if the brokers have a `replica.selector.class`. Default: `rack` of the client. */
+  /**
+   * Reads from a replica in this rack or availability zone, if the brokers have a `replica.selector.class`. Default:
+   * `rack` of the client.
+   */
   readonly rack?: string | undefined
   /**
    * The maximum bytes per partition in a fetch, and per batch delivered to the application, before decompression. A
@@ -43,15 +46,19 @@ export interface ConsumerOptions<K = Uint8Array, V = Uint8Array> extends Decodin
    * what the loop can handle in about 5 s.
    */
   readonly maxBatchRecords?: number | undefined
-  /** The memory for records that are being fetched, buffered or handled. A single larger batch is still read. Default 32 MiB. */
+  /**
+   * The memory for records that are being fetched, buffered or handled. A single larger batch is still read. Default 32
+   * MiB.
+   */
   readonly prefetchBytes?: number
   /** Skip records of aborted transactions, and wait for open ones to complete (`read_committed`). Default true. */
   readonly committedOnly?: boolean
   /** What to do if the position is out of range, or the topic was deleted and recreated. Default `fail`. */
   readonly onOutOfRange?: 'earliest' | 'latest' | 'fail'
   /**
-   * The iteration fails if retriable errors prevent reading a partition for longer than this. Default: the client's retry timeout
-   * with `until: 'end'`, otherwise no limit. Without a limit, a deleted topic still fails it after the retry timeout.
+   * The iteration fails if retriable errors prevent reading a partition for longer than this. Default: the client's
+   * retry timeout with `until: 'end'`, otherwise no limit. Without a limit, a deleted topic still fails it after the
+   * retry timeout.
    */
   readonly giveUpAfterMs?: number
   /** Closes the consumer when it is aborted. */

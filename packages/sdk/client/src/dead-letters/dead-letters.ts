@@ -53,8 +53,9 @@ const SEND_BACK = objectOf<{ topic: string; options: unknown }>('arguments', {
 })
 
 /**
- * Reads dead letter topics and sends their records back. It understands the dead letters of group consumers, connectors, streams, Kafka Connect, Spring
- * for Apache Kafka and share groups. Every call reads committed records, up to the end offsets at its start.
+ * Reads dead letter topics and sends their records back. It understands the dead letters of group consumers,
+ * connectors, streams, Kafka Connect, Spring for Apache Kafka and share groups. Every call reads committed records, up
+ * to the end offsets at its start.
  */
 export class DeadLetters {
   private readonly client: ClientDeps
@@ -81,9 +82,10 @@ export class DeadLetters {
   }
 
   /**
-   * Sends dead letters back to their origin, each exactly once for `read_committed` consumers, with their key, value and headers. It can be repeated after
-   * any error and with any filter: the topic `TOPIC.sent-back` records what was sent. If the origin rejects a record, the call stops and resolves with
-   * `rejected`. Rejects with `MillraceError` if the origin is internal or does not exist, if the progress was lost, or if another run takes over.
+   * Sends dead letters back to their origin, each exactly once for `read_committed` consumers, with their key, value
+   * and headers. It can be repeated after any error and with any filter: the topic `TOPIC.sent-back` records what was
+   * sent. If the origin rejects a record, the call stops and resolves with `rejected`. Rejects with `MillraceError` if
+   * the origin is internal or does not exist, if the progress was lost, or if another run takes over.
    */
   async sendBack(topic: string, options: SendBackOptions): Promise<SendBackResult> {
     check('deadLetters.sendBack', SEND_BACK, { topic, options })

@@ -24,7 +24,10 @@ import type { DeadLetterPosition, SendBackOptions, SendBackResult } from './type
 
 const TRANSACTION_RECORDS = 1_000
 const TRANSACTION_BYTES = 4 << 20
-/** When a run is stopped, its open transaction has this long to commit. After an abort, queues would receive its records twice. */
+/**
+ * When a run is stopped, its open transaction has this long to commit. After an abort, queues would receive its records
+ * twice.
+ */
 const STOP_GRACE_MS = 5_000
 /** With a rate limit, each second's records are spread over this many transactions. */
 const TRANSACTIONS_PER_SECOND = 4

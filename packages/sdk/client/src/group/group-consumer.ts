@@ -45,9 +45,10 @@ import { type GroupConsumerOptions, type GroupSettings, groupSettings } from './
 type Mode = 'loop' | 'run' | 'transactions'
 
 /**
- * Reads topics as a member of a group, which shares the partitions among its members. Either iterate it (`for await`) or call `run`, only once. A
- * record is considered handled when the loop requests the next one, or when the handler's promise resolves. Only handled records are committed, so a
- * record may be redelivered after a crash, and none is lost. Membership does not depend on how long a record takes.
+ * Reads topics as a member of a group, which shares the partitions among its members. Either iterate it (`for await`)
+ * or call `run`, only once. A record is considered handled when the loop requests the next one, or when the handler's
+ * promise resolves. Only handled records are committed, so a record may be redelivered after a crash, and none is lost.
+ * Membership does not depend on how long a record takes.
  */
 export class GroupConsumer<K = Uint8Array, V = Uint8Array>
   implements AsyncIterable<ConsumedRecord<K, V>>, AsyncDisposable
@@ -148,7 +149,10 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     return pending.map(({ topic, partition, offset }) => ({ topic, partition, offset }))
   }
 
-  /** Resolves when each assigned partition has a position, or the consumer is closed. Records that are written later are read even with `from: 'latest'`. */
+  /**
+   * Resolves when each assigned partition has a position, or the consumer is closed. Records that are written later are
+   * read even with `from: 'latest'`.
+   */
   positionsKnown(): Promise<void> {
     const { fetchLoop } = this
     return fetchLoop.until(() => fetchLoop.owned.every(({ cursor }) => cursor.range.unresolvedStart === null))
@@ -176,7 +180,10 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     return this.loop.records()
   }
 
-  /** Returns the same records in batches, each of one partition, which is faster at high volume. A batch is handled when the loop requests the next one. */
+  /**
+   * Returns the same records in batches, each of one partition, which is faster at high volume. A batch is handled when
+   * the loop requests the next one.
+   */
   batches(): AsyncIterable<readonly ConsumedRecord<K, V>[]> {
     return {
       [Symbol.asyncIterator]: () => {
@@ -189,9 +196,9 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
   }
 
   /**
-   * Calls the handler for each record, concurrently if configured, until the consumer is closed. A record whose handler fails is retried according to
-   * `retry`, then written to the `deadLetter` topic. Without these options, the other in-progress records are finished and committed, the consumer closes, and
-   * `run` rejects with the error.
+   * Calls the handler for each record, concurrently if configured, until the consumer is closed. A record whose handler
+   * fails is retried according to `retry`, then written to the `deadLetter` topic. Without these options, the other
+   * in-progress records are finished and committed, the consumer closes, and `run` rejects with the error.
    */
   async run(options: RunOptions, handler: RecordHandler<K, V>): Promise<void>
   async run(handler: RecordHandler<K, V>): Promise<void>
@@ -208,9 +215,10 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
   }
 
   /**
-   * Calls the handler with the buffered records of a partition, for several partitions concurrently if configured, until the consumer
-   * is closed. The handler can mark a part of its batch as handled. If it fails, the rest is retried according to `retry`; otherwise the consumer
-   * commits what is handled and closes, and the call rejects with the error.
+   * Calls the handler with the buffered records of a partition, for several partitions concurrently if configured,
+   * until the consumer is closed. The handler can mark a part of its batch as handled. If it fails, the rest is retried
+   * according to `retry`; otherwise the consumer commits what is handled and closes, and the call rejects with the
+   * error.
    */
   async runBatches(options: RunBatchesOptions, handler: BatchHandler<K, V>): Promise<void>
   async runBatches(handler: BatchHandler<K, V>): Promise<void>
@@ -226,8 +234,9 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
   }
 
   /**
-   * This member's lag in each assigned partition, taken from its fetch responses. A broker is queried only for partitions that are not currently
-   * being fetched. Rejects with `KafkaError` or `TimeoutError` if it does not respond.
+   * This member's lag in each assigned partition, taken from its fetch responses. A broker is queried only for
+   * partitions that are not currently being fetched. Rejects with `KafkaError` or `TimeoutError` if it does not
+   * respond.
    */
   async lag(): Promise<readonly ConsumerLag[]> {
     const { committedOnly, maxWaitMs } = this.settings
@@ -236,9 +245,10 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
   }
 
   /**
-   * Reads, processes and writes exactly once: calls the handler for each batch in a transaction of the producer, which also commits the batch's
-   * offsets. Buffered batches share a transaction. When a transaction is aborted because of a retriable error or a rebalance, its records are redelivered. When the handler fails, the
-   * transaction is aborted, the consumer closes, and the error is thrown.
+   * Reads, processes and writes exactly once: calls the handler for each batch in a transaction of the producer, which
+   * also commits the batch's offsets. Buffered batches share a transaction. When a transaction is aborted because of a
+   * retriable error or a rebalance, its records are redelivered. When the handler fails, the transaction is aborted,
+   * the consumer closes, and the error is thrown.
    */
   async runInTransactions<OutK, OutV>(
     producer: Producer<OutK, OutV>,
@@ -288,7 +298,10 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     return this.commits.commitHandled(this.callbacks.isRunning ? [] : this.markCurrentHandled())
   }
 
-  /** Seeks to another position and resolves with the offset. Rejects with `KafkaError` if the partition is not assigned to this member. */
+  /**
+   * Seeks to another position and resolves with the offset. Rejects with `KafkaError` if the partition is not assigned
+   * to this member.
+   */
   async seek(topicPartition: TopicPartition, to: StartPosition): Promise<number> {
     check('consumer.seek', PARTITION, topicPartition)
     check('consumer.seek', START_POSITION, to)
@@ -308,8 +321,9 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
   }
 
   /**
-   * Stops delivering records, waits for those in progress, commits them and leaves the group. Never rejects, and resolves after `timeoutMs`
-   * (30 s) at the latest. In a `for await` loop use `break` instead: awaited there, it would wait for the loop itself.
+   * Stops delivering records, waits for those in progress, commits them and leaves the group. Never rejects, and
+   * resolves after `timeoutMs` (30 s) at the latest. In a `for await` loop use `break` instead: awaited there, it would
+   * wait for the loop itself.
    */
   close(options: CloseOptions = {}): Promise<void> {
     return this.shutdown.close(validOrDefaults('consumer.close', CLOSE_OPTIONS, options).timeoutMs)
@@ -363,7 +377,10 @@ export class GroupConsumer<K = Uint8Array, V = Uint8Array>
     await subscribed.follow(topics, this.stopped, (names) => this.member.subscribe(names))
   }
 
-  /** Marks the loop's current record as handled, for a commit from inside the loop. Returns its partition, if there is one. */
+  /**
+   * Marks the loop's current record as handled, for a commit from inside the loop. Returns its partition, if there is
+   * one.
+   */
   private readonly markCurrentHandled = (): readonly OwnedPartition[] => {
     const { current } = this.loop
     if (current !== null) this.fetchLoop.markHandled(current)

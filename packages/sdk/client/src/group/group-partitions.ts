@@ -37,7 +37,9 @@ export interface GroupPartitionsDeps {
   readonly fail: (error: unknown) => void
 }
 
-/** Starts partitions at the group's committed offsets, and releases them once their records are handled and committed. */
+/**
+ * Starts partitions at the group's committed offsets, and releases them once their records are handled and committed.
+ */
 export class GroupPartitions implements RebalanceListener {
   /** Whether a partition with records dispatched since the last transaction was revoked or lost. */
   hasLostProgress = false
@@ -128,7 +130,10 @@ export class GroupPartitions implements RebalanceListener {
     this.deps.fetchLoop.changed()
   }
 
-  /** Resolves when the in-progress records are handled and committed, and the application's revoke callback has completed. */
+  /**
+   * Resolves when the in-progress records are handled and committed, and the application's revoke callback has
+   * completed.
+   */
   async revoke(ownedPartitions: readonly OwnedPartition[]): Promise<void> {
     const { fetchLoop, committer } = this.deps
     const isDrained = (owned: OwnedPartition): boolean => fetchLoop.scheduler.isDrained(owned)

@@ -27,8 +27,8 @@ export interface GroupConsumerOptions<K = Uint8Array, V = Uint8Array>
    */
   readonly topics: readonly (string | RegExp)[]
   /**
-   * Where to start in a partition for which the group has committed no offset. Default `earliest`. With `latest`, partitions that are added after the group has
-   * started are still read from their first record.
+   * Where to start in a partition for which the group has committed no offset. Default `earliest`. With `latest`,
+   * partitions that are added after the group has started are still read from their first record.
    */
   readonly from?: PerTopic<'earliest' | 'latest'>
   /** What to do if the position is out of range, or the topic was deleted and recreated. Default `earliest`. */
@@ -39,8 +39,8 @@ export interface GroupConsumerOptions<K = Uint8Array, V = Uint8Array>
    */
   readonly commitStart?: boolean
   /**
-   * `handled`, the default, commits the offsets of records that were handled: every `commitIntervalMs`, before a partition is revoked, and
-   * at close. `manual` leaves it to `commit()`.
+   * `handled`, the default, commits the offsets of records that were handled: every `commitIntervalMs`, before a
+   * partition is revoked, and at close. `manual` leaves it to `commit()`.
    */
   readonly commit?: 'handled' | 'manual'
   /**
@@ -50,7 +50,10 @@ export interface GroupConsumerOptions<K = Uint8Array, V = Uint8Array>
   readonly commitIntervalMs?: number
   /** Makes this a static member: it keeps its partitions while it restarts. Each member needs its own id. */
   readonly instanceId?: string
-  /** The group protocol. `auto`, the default, uses KIP-848 if the broker supports it, and the classic protocol otherwise. */
+  /**
+   * The group protocol. `auto`, the default, uses KIP-848 if the broker supports it, and the classic protocol
+   * otherwise.
+   */
   readonly protocol?: 'auto' | 'consumer' | 'classic'
   /**
    * The partition assignor of a classic group, or a list of custom assignors in order of preference. All members must
@@ -58,26 +61,42 @@ export interface GroupConsumerOptions<K = Uint8Array, V = Uint8Array>
    * `cooperative-sticky`.
    */
   readonly assignor?: 'cooperative-sticky' | 'range' | 'round-robin' | readonly Assignor[]
-  /** The interval of a classic member's heartbeats, at most a third of its session. (With KIP-848 the broker decides.) Default 3 s. */
+  /**
+   * The interval of a classic member's heartbeats, at most a third of its session. (With KIP-848 the broker decides.)
+   * Default 3 s.
+   */
   readonly heartbeatIntervalMs?: number
-  /** A classic member that sends no heartbeat for this long is removed. (With KIP-848 the broker decides.) Default 45 s. */
+  /**
+   * A classic member that sends no heartbeat for this long is removed. (With KIP-848 the broker decides.) Default 45 s.
+   */
   readonly sessionTimeoutMs?: number
-  /** How long the group waits for this member to finish its in-progress records and revoke partitions. Default 5 minutes. */
+  /**
+   * How long the group waits for this member to finish its in-progress records and revoke partitions. Default 5
+   * minutes.
+   */
   readonly rebalanceTimeoutMs?: number
-  /** Called for each join, start of a rebalance and successful heartbeat. It selects the classic protocol. It is not awaited, but an error stops the consumer. */
+  /**
+   * Called for each join, start of a rebalance and successful heartbeat. It selects the classic protocol. It is not
+   * awaited, but an error stops the consumer.
+   */
   readonly onMembership?: (event: MembershipEvent) => unknown
   /** Called for each fetch request and response. It is not awaited, but an error stops the consumer. */
   readonly onFetch?: (event: FetchEvent) => unknown
-  /** Called after each assignment change, before the first record of new partitions. A returned promise is not awaited, but an error stops the consumer. */
+  /**
+   * Called after each assignment change, before the first record of new partitions. A returned promise is not awaited,
+   * but an error stops the consumer.
+   */
   readonly onRebalance?: (event: RebalanceEvent) => unknown
   /**
-   * Called before partitions are revoked, including at close, once none of their records is being handled. The group waits for the returned promise, so
-   * that an application with `commit: 'manual'` can store and commit its buffered records. Not called when the group has removed this member.
+   * Called before partitions are revoked, including at close, once none of their records is being handled. The group
+   * waits for the returned promise, so that an application with `commit: 'manual'` can store and commit its buffered
+   * records. Not called when the group has removed this member.
    */
   readonly onRevoke?: (partitions: readonly TopicPartition[]) => unknown
   /**
-   * Called when the topic of a partition was deleted and recreated under its name, before the first record of the new topic. Offsets of the old one are
-   * invalid there, so an application with `commit: 'manual'` must not commit them any more.
+   * Called when the topic of a partition was deleted and recreated under its name, before the first record of the new
+   * topic. Offsets of the old one are invalid there, so an application with `commit: 'manual'` must not commit them any
+   * more.
    */
   readonly onRecreated?: (partition: TopicPartition) => void
   /** Closes the consumer when it is aborted: it finishes and commits the in-progress records, and leaves the group. */

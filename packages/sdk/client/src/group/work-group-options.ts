@@ -26,9 +26,9 @@ export interface WorkGroupOptions {
   /** Returns how many parts the named work has. Called on the group leader. */
   readonly countOf: (work: string) => number
   /**
-   * The cost for a member to take over a part, for example because it has no copy of the state. Called on the group leader, with the data of that member and
-   * of all members. An unowned part goes where the cost is lowest. An owned part moves to another member for balance only if the cost is less
-   * than 1. Default 0.
+   * The cost for a member to take over a part, for example because it has no copy of the state. Called on the group
+   * leader, with the data of that member and of all members. An unowned part goes where the cost is lowest. An owned
+   * part moves to another member for balance only if the cost is less than 1. Default 0.
    */
   readonly costOf?: (part: WorkPart, data: string, all: readonly string[]) => number
   /** Starts these parts, which this member now owns. */

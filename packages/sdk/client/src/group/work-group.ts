@@ -23,8 +23,9 @@ import {
 } from './work-group-options.ts'
 
 /**
- * Distributes work among processes, as a consumer group distributes partitions: each part has one owner, and moves only when it must. A member that has had no
- * response from the coordinator for most of the session timeout drops its parts, because they will soon be reassigned.
+ * Distributes work among processes, as a consumer group distributes partitions: each part has one owner, and moves only
+ * when it must. A member that has had no response from the coordinator for most of the session timeout drops its parts,
+ * because they will soon be reassigned.
  */
 export class WorkGroup implements AsyncDisposable {
   private readonly options: Required<WorkGroupOptions>
@@ -121,9 +122,9 @@ export class WorkGroup implements AsyncDisposable {
   }
 
   /**
-   * Returns a function that is true until this member drops its parts or is closed. It is accurate even directly after a process pause.
-   * Take a lease when a part starts. Call it before each write, or pass it to a producer as `mayWrite`.
-   * It stays true when a part is stopped with `stop`, so `stop` has to close that producer.
+   * Returns a function that is true until this member drops its parts or is closed. It is accurate even directly after
+   * a process pause. Take a lease when a part starts. Call it before each write, or pass it to a producer as
+   * `mayWrite`. It stays true when a part is stopped with `stop`, so `stop` has to close that producer.
    */
   lease(): () => boolean {
     const isSame = this.reconciler.lease()
@@ -134,7 +135,10 @@ export class WorkGroup implements AsyncDisposable {
     }
   }
 
-  /** Commits offsets as this member. Rejects with `KafkaError` when the group no longer knows it, or it drops its parts meanwhile. */
+  /**
+   * Commits offsets as this member. Rejects with `KafkaError` when the group no longer knows it, or it drops its parts
+   * meanwhile.
+   */
   async commitOffsets(offsets: readonly NewOffset[]): Promise<void> {
     const { group } = this.options
     const named = offsets.map((offset) => ({ ...offset, topicId: ZERO_UUID }))

@@ -1,6 +1,9 @@
 import type { PendingRecord } from './batch.ts'
 
-/** The records that abort signals can withdraw. There is one listener per signal, because applications often share one among many records. */
+/**
+ * The records that abort signals can withdraw. There is one listener per signal, because applications often share one
+ * among many records.
+ */
 export class AbortableRecords {
   private readonly withdraw: (record: PendingRecord, signal: AbortSignal) => void
   private readonly bySignal = new Map<AbortSignal, Set<PendingRecord>>()

@@ -73,7 +73,9 @@ export class ProducerBatch {
   /** The number of failed attempts. */
   failures = 0
   lastError: Error | null = null
-  /** The sequence numbers, which are assigned when the batch is first sent; null until then, and without idempotence. */
+  /**
+   * The sequence numbers, which are assigned when the batch is first sent; null until then, and without idempotence.
+   */
   numbers: BatchSequence | null = null
   /**
    * Whether only the response to a later batch can show if this batch was written. See `PartitionQueue.markUnresolved`.

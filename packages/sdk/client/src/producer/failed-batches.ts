@@ -24,7 +24,10 @@ export interface FailureDeps {
   readonly report: (sent: SentBatch, error: Error) => void
 }
 
-/** Handles batches that a broker has rejected, or whose response is missing: they are retried, split, resequenced or failed. */
+/**
+ * Handles batches that a broker has rejected, or whose response is missing: they are retried, split, resequenced or
+ * failed.
+ */
 export class FailedBatches {
   private readonly deps: FailureDeps
 

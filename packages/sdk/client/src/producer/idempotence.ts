@@ -100,8 +100,9 @@ function explainError(error: Error): Error {
 }
 
 /**
- * Assigns sequence numbers to the batches of one partition, in the order in which they are first sent. A retried batch keeps its numbers. If a batch
- * fails but may have been written, the next one starts a new epoch, so that the broker rejects the old batch if it arrives later.
+ * Assigns sequence numbers to the batches of one partition, in the order in which they are first sent. A retried batch
+ * keeps its numbers. If a batch fails but may have been written, the next one starts a new epoch, so that the broker
+ * rejects the old batch if it arrives later.
  */
 export class PartitionSequence {
   private readonly ids: ProducerIds

@@ -37,8 +37,9 @@ interface WaitingRecord {
 }
 
 /**
- * Puts records into the batches of their partitions, in the order of `send`. A record waits while the metadata of its topic is missing or stale, while
- * its formats load something, and while the buffer is full. Later records of the topic wait behind it.
+ * Puts records into the batches of their partitions, in the order of `send`. A record waits while the metadata of its
+ * topic is missing or stale, while its formats load something, and while the buffer is full. Later records of the topic
+ * wait behind it.
  */
 export class ProducerIntake {
   private readonly deps: IntakeDeps
@@ -203,7 +204,9 @@ export class ProducerIntake {
     return held
   }
 
-  /** Waits until the records of a topic can be added to their batches. Never rejects: an error is passed to the records. */
+  /**
+   * Waits until the records of a topic can be added to their batches. Never rejects: an error is passed to the records.
+   */
   private async prepare(name: string, waiting: Fifo<WaitingRecord>): Promise<void> {
     const topic = await this.lookUp(name, waiting)
     if (topic === null) return
@@ -274,7 +277,8 @@ export class ProducerIntake {
     let cause: Error | null = null
     const lookup = this.requestMetadata(name, waiting, (error) => (cause = error))
     for (let first = waiting.first; first !== undefined; first = waiting.first) {
-      // The lookup resolves with its errors, so a rejection means that the record has expired or the producer is closed.
+      // The lookup resolves with its errors, so a rejection means that the record has expired or the producer is
+      // closed.
       const found = await withDeadline(lookup, { world, deadline: first.accepted.deadline, signal, problem }).catch(
         (error: Error) => (signal.aborted ? error : null),
       )

@@ -16,7 +16,9 @@ export interface FailedAttempt {
   readonly wasSent: boolean
   /** How many times the batch was sent. */
   readonly sendCount: number
-  /** For how long the batch has waited for a leader or a connection. Time spent waiting for responses does not count. */
+  /**
+   * For how long the batch has waited for a leader or a connection. Time spent waiting for responses does not count.
+   */
   readonly unreachableMs: number
 }
 
@@ -46,7 +48,10 @@ interface SendingOptions {
   readonly lingerMs?: number
   /** A batch of this size is sent immediately. Default 64 KiB. */
   readonly batchBytes?: number
-  /** The maximum size of a batch before compression. Default 900,000 bytes, which is below the default of `max.message.bytes` on the broker. */
+  /**
+   * The maximum size of a batch before compression. Default 900,000 bytes, which is below the default of
+   * `max.message.bytes` on the broker.
+   */
   readonly maxBatchBytes?: number
   /**
    * The maximum size of a request. A record that does not fit fails with MESSAGE_TOO_LARGE. Defaults to the client's
@@ -63,7 +68,10 @@ interface SendingOptions {
   readonly deliveryTimeoutMs?: number
   /** How long the broker may wait for the replicas. Default 30 s. */
   readonly requestTimeoutMs?: number
-  /** How long the producer waits for a response before it closes the connection. Default: 5 s more than `requestTimeoutMs`. */
+  /**
+   * How long the producer waits for a response before it closes the connection. Default: 5 s more than
+   * `requestTimeoutMs`.
+   */
   readonly responseTimeoutMs?: number
   /** The maximum number of requests in flight to each broker. The order is kept with any number. Default 5. */
   readonly maxInFlight?: number
@@ -74,8 +82,8 @@ interface SendingOptions {
    */
   readonly retryDelay?: (attempt: FailedAttempt) => number | null
   /**
-   * Enables transactions; the producer can then write only in transactions. The id must be stable across restarts, and each running instance needs
-   * its own: a new producer aborts the open transaction of the previous one, and fences it.
+   * Enables transactions; the producer can then write only in transactions. The id must be stable across restarts, and
+   * each running instance needs its own: a new producer aborts the open transaction of the previous one, and fences it.
    */
   readonly transactionalId?: string
   /** How long a transaction may stay open before the cluster aborts it. Default 60 s. */
@@ -88,9 +96,15 @@ export interface ProducerOptions<K = Data, V = Data> extends SendingOptions, Rec
   readonly partitioner?: Partitioner<K, V>
   /** Called with the result of each record that was passed to `write`. */
   readonly onDelivery?: (report: DeliveryReport<K, V>) => void
-  /** Called right before each Produce request, including retries. If it returns false or throws, the producer closes immediately, and its records fail with `ClosedError`. */
+  /**
+   * Called right before each Produce request, including retries. If it returns false or throws, the producer closes
+   * immediately, and its records fail with `ClosedError`.
+   */
   readonly mayWrite?: () => boolean
-  /** With `false`, `openTelemetry` adds no headers, and only records that already have a trace context get a span. Default true. */
+  /**
+   * With `false`, `openTelemetry` adds no headers, and only records that already have a trace context get a span.
+   * Default true.
+   */
   readonly injectTraceContext?: boolean
 }
 
@@ -147,7 +161,10 @@ const PRODUCER_OPTIONS = objectOf<ProducerOptions>(
   },
 )
 
-/** Options of `send` and `sendAll`. `acks`, `compression` and `requestTimeoutMs` override those of the producer, and the order of records is kept. */
+/**
+ * Options of `send` and `sendAll`. `acks`, `compression` and `requestTimeoutMs` override those of the producer, and the
+ * order of records is kept.
+ */
 export interface SendOptions extends Partial<Delivery> {
   /**
    * Aborting this signal fails unsent records with `AbortError`. The call still waits for the results of records that

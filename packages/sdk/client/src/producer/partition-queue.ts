@@ -153,7 +153,10 @@ export class PartitionQueue {
     return batch
   }
 
-  /** When the next batch can be sent, in milliseconds of the client's clock; `Infinity` if there is none or nothing may be sent. */
+  /**
+   * When the next batch can be sent, in milliseconds of the client's clock; `Infinity` if there is none or nothing may
+   * be sent.
+   */
   dueAt(flushedEpoch: number): number {
     const { head } = this
     if (this.busy || head === null) return Number.POSITIVE_INFINITY
@@ -162,14 +165,19 @@ export class PartitionQueue {
     return Math.max(this.notBefore, isUrgent ? 0 : head.openedAt + this.settings.lingerMs)
   }
 
-  /** A batch that is not full waits while others are in flight, because one large batch is cheaper than two small ones. */
+  /**
+   * A batch that is not full waits while others are in flight, because one large batch is cheaper than two small ones.
+   */
   private waitsForResponse({ openedAt }: ProducerBatch): boolean {
     const previous = this.inFlight.at(-1)
     if (previous === undefined) return false
     return this.settings.lingerMs > 0 || openedAt - previous.openedAt < previous.count * SPARSE_INTERVAL_MS
   }
 
-  /** Removes the next batch and counts it as in flight until `written` or `notWritten` is called. The queue must not be empty. */
+  /**
+   * Removes the next batch and counts it as in flight until `written` or `notWritten` is called. The queue must not be
+   * empty.
+   */
   take(): ProducerBatch {
     if (this.unresolvedCount > 0 && !this.hasWitness) for (const waiting of this.batches) waiting.isUnresolved = false
     const batch = this.batches.splice(this.unresolvedCount, 1)[0] as ProducerBatch
@@ -249,8 +257,8 @@ export class PartitionQueue {
   }
 
   /**
-   * Frees the sequence numbers of a rejected batch and of all later ones, within the same epoch. Nothing may be in flight. Returns false, and has no
-   * effect, if one of these batches may have been written.
+   * Frees the sequence numbers of a rejected batch and of all later ones, within the same epoch. Nothing may be in
+   * flight. Returns false, and has no effect, if one of these batches may have been written.
    */
   reclaimSequences({ numbers, maybeWritten }: ProducerBatch): boolean {
     if (numbers === null || maybeWritten || this.batches.some((later) => later.maybeWritten)) return false

@@ -9,8 +9,9 @@ import { KEY_HASHES, type KeyHash } from './key-hashes.ts'
 const { oneOf } = argument
 
 /**
- * Chooses the partition of a record that does not specify one. The strings select a hash function for the key; without a key, each batch goes to another partition.
- * `round-robin` ignores the key. A function gets the record and the number of partitions.
+ * Chooses the partition of a record that does not specify one. The strings select a hash function for the key; without
+ * a key, each batch goes to another partition. `round-robin` ignores the key. A function gets the record and the number
+ * of partitions.
  */
 export type Partitioner<K = Data, V = Data> =
   | 'murmur2'

@@ -133,10 +133,10 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
   }
 
   /**
-   * Sends a record; resolves when it is acknowledged according to `acks`. While the buffer is full the call waits. Rejects
-   * with `KafkaError` if the broker rejects the record, with `TimeoutError` after the delivery timeout, with `EncodingError`,
-   * `AbortError` and `ClosedError`, and with `TypeError` for an invalid record. The error's `maybeWritten` (see `SendError`)
-   * indicates whether the record may still be in the topic.
+   * Sends a record; resolves when it is acknowledged according to `acks`. While the buffer is full the call waits.
+   * Rejects with `KafkaError` if the broker rejects the record, with `TimeoutError` after the delivery timeout, with
+   * `EncodingError`, `AbortError` and `ClosedError`, and with `TypeError` for an invalid record. The error's
+   * `maybeWritten` (see `SendError`) indicates whether the record may still be in the topic.
    */
   send(record: ProducerRecord<K, V>, options?: SendOptions): Promise<SentRecord> {
     return this.transactions === null ? this.sendOne(record, options) : Promise.reject(outsideOfTransaction())
@@ -151,7 +151,10 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
     return this.transactions === null ? this.sendMany(records, options) : Promise.reject(outsideOfTransaction())
   }
 
-  /** Cancels a scheduled record. If this resolves before the due time, the record is never delivered. An ID that is not waiting is ignored. */
+  /**
+   * Cancels a scheduled record. If this resolves before the due time, the record is never delivered. An ID that is not
+   * waiting is ignored.
+   */
   async cancel(cancellation: Cancellation, options?: SendOptions): Promise<void> {
     await this.send(cancellationRecord(cancellation), options)
   }
@@ -235,14 +238,20 @@ export class Producer<K = Data, V = Data> implements AsyncDisposable {
     })
   }
 
-  /** Sends all waiting batches immediately. Resolves when all records that were sent before this call are acknowledged or have failed. */
+  /**
+   * Sends all waiting batches immediately. Resolves when all records that were sent before this call are acknowledged
+   * or have failed.
+   */
   flush(): Promise<void> {
     const all = this.flushes.all()
     this.sender.flush()
     return all
   }
 
-  /** Aborts an open transaction, flushes, then closes the producer's connections. Later calls of `send` fail. Never rejects. */
+  /**
+   * Aborts an open transaction, flushes, then closes the producer's connections. Later calls of `send` fail. Never
+   * rejects.
+   */
   close(options: CloseOptions = {}): Promise<void> {
     const { timeoutMs } = validOrDefaults('producer.close', CLOSE_OPTIONS, options)
     // With a timeout of 0 nothing more is sent.

@@ -27,7 +27,10 @@ export type PartitionResponse = ProduceResponse['responses'][number]['partitionR
 /** The result codes that mean that the broker has the batch. */
 export const WRITTEN: ReadonlySet<ErrorCode> = new Set([ErrorCode.NONE, ErrorCode.DUPLICATE_SEQUENCE_NUMBER])
 
-/** The errors that a leader may return after it has appended the batch: replication did not complete, or it is no longer the leader. */
+/**
+ * The errors that a leader may return after it has appended the batch: replication did not complete, or it is no longer
+ * the leader.
+ */
 export const MAYBE_WRITTEN: ReadonlySet<ErrorCode> = new Set([
   ErrorCode.UNKNOWN_SERVER_ERROR,
   ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
@@ -83,7 +86,10 @@ export class ProduceRequests {
    * succeeds, so that an authorization error is reported.
    */
   private readonly suspected = new Set<number>()
-  /** Resolves when the last request to a broker was passed to its connection, so that requests are sent in the order of their batches. */
+  /**
+   * Resolves when the last request to a broker was passed to its connection, so that requests are sent in the order of
+   * their batches.
+   */
   private readonly lastSent = new Map<number, Promise<void>>()
 
   constructor({ cluster, options, size, ids, signal, beforeRequest }: RequestDeps) {

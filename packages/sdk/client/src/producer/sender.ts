@@ -34,7 +34,9 @@ export interface SenderHooks {
 /** Metadata is refreshed at this fraction of its maximum age, so that a busy producer never waits for it. */
 const REFRESH_AGE = 0.9
 
-/** Sends the batches of all partitions to their leaders, and retries them until they are written or fail permanently. */
+/**
+ * Sends the batches of all partitions to their leaders, and retries them until they are written or fail permanently.
+ */
 export class ProducerSender {
   private readonly cluster: Cluster
   private readonly options: ProducerSettings
@@ -257,7 +259,8 @@ export class ProducerSender {
     const leader = this.cluster.leader(queue.topic, queue.partition)
     const topicId = this.cluster.cachedTopic(queue.topic)?.topicId ?? queue.topicId
     // After a leader change, the batches in flight to the old leader must complete first. The new leader could
-    // otherwise write a later batch before them, and would then reject them as out of order. The same is true when the topic was recreated.
+    // otherwise write a later batch before them, and would then reject them as out of order. The same is true when the
+    // topic was recreated.
     if (queue.hasInFlight && (leader !== queue.lastLeader || topicId !== queue.topicId)) return false
     queue.switchLeader(leader, now)
     if (topicId !== queue.topicId) queue.beginTopic(topicId)

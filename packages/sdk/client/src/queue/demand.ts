@@ -37,7 +37,9 @@ const TOLERATED_MS = 1_000
 const HORIZON_ROUND_TRIPS = 3
 /** The minimum prefetch horizon, so that short jobs are fetched in batches even when latency is low. */
 const MIN_HORIZON_MS = 100
-/** Jobs that take more round trips than this are not prefetched, because their slots idle at most a tenth of the time. */
+/**
+ * Jobs that take more round trips than this are not prefetched, because their slots idle at most a tenth of the time.
+ */
 const LONG_JOB_ROUND_TRIPS = 15
 /**
  * A job that takes this multiple of the long-job threshold counts as stalled, and is left out of the average duration.

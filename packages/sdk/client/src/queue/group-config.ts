@@ -67,7 +67,10 @@ export class ShareGroupConfig {
     await this.call.retry(`group ${this.deps.group}`, () => this.readAll())
   }
 
-  /** Sets `share.auto.offset.reset=earliest`, unless the group has a value of its own. Rejects if the brokers refuse to read or to set it. */
+  /**
+   * Sets `share.auto.offset.reset=earliest`, unless the group has a value of its own. Rejects if the brokers refuse to
+   * read or to set it.
+   */
   async setEarliest(): Promise<void> {
     const { group } = this.deps
     if (await this.call.retry(`group ${group}`, () => this.read())) return

@@ -17,7 +17,10 @@ export interface Acknowledgement extends TopicPartition {
    * if it has failed permanently.
    */
   readonly type: 'accept' | 'release' | 'reject'
-  /** Null if the broker has stored the acknowledgement. Otherwise it was refused or its outcome is unknown, and the record may be delivered again. */
+  /**
+   * Null if the broker has stored the acknowledgement. Otherwise it was refused or its outcome is unknown, and the
+   * record may be delivered again.
+   */
   readonly error: Error | null
 }
 
@@ -38,7 +41,10 @@ export interface QueueOptions<K = Uint8Array, V = Uint8Array> extends DecodingOp
   readonly from?: 'earliest' | 'latest'
   /** The worker stops fetching while it holds this many bytes of records. Default 32 MiB. */
   readonly prefetchBytes?: number
-  /** Called once for each acknowledgement, when its outcome is known. A returned promise is not awaited, but an error stops the worker. */
+  /**
+   * Called once for each acknowledgement, when its outcome is known. A returned promise is not awaited, but an error
+   * stops the worker.
+   */
   readonly onAcknowledged?: (acknowledgement: Acknowledgement) => unknown
   /** Closes the queue when it is aborted. */
   readonly signal?: AbortSignal
@@ -48,14 +54,20 @@ export interface QueueOptions<K = Uint8Array, V = Uint8Array> extends DecodingOp
 export interface QueueRunOptions {
   /** The number of records that are handled concurrently. Default 1. */
   readonly concurrency?: number
-  /** How often a failing record is attempted, and the delays. Other records continue meanwhile. Default: five attempts. */
+  /**
+   * How often a failing record is attempted, and the delays. Other records continue meanwhile. Default: five attempts.
+   */
   readonly retry?: RetryOptions
   /**
-   * The dead letter topic for records that failed at the last attempt, cannot be decoded, or have used up their deliveries. They are accepted once they
-   * are written there. Without it a record that has failed permanently is rejected, with a warning.
+   * The dead letter topic for records that failed at the last attempt, cannot be decoded, or have used up their
+   * deliveries. They are accepted once they are written there. Without it a record that has failed permanently is
+   * rejected, with a warning.
    */
   readonly deadLetter?: string
-  /** Closes the queue when it is aborted, so that `run` resolves once the in-progress records are handled and acknowledged. */
+  /**
+   * Closes the queue when it is aborted, so that `run` resolves once the in-progress records are handled and
+   * acknowledged.
+   */
   readonly signal?: AbortSignal
 }
 

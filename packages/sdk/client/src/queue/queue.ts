@@ -25,8 +25,8 @@ import { Worker } from './worker.ts'
 const DRAIN_MS = 1_000
 
 /**
- * A worker of a share group. The broker locks each record for one worker at a time, so there can be more workers than partitions, and records are not
- * handled in order. A record is delivered at least once.
+ * A worker of a share group. The broker locks each record for one worker at a time, so there can be more workers than
+ * partitions, and records are not handled in order. A record is delivered at least once.
  */
 export class Queue<K = Uint8Array, V = Uint8Array> implements AsyncDisposable {
   private readonly cluster: Cluster
@@ -87,9 +87,10 @@ export class Queue<K = Uint8Array, V = Uint8Array> implements AsyncDisposable {
   }
 
   /**
-   * Joins the group, and calls the handler for each record until the queue is closed. A record is accepted when its handler resolves. When the handler
-   * throws, the record is attempted again after the delay of `retry`, by any worker. After the last attempt or a `NonRetriableError` it is written to
-   * `deadLetter`, or rejected. Rejects if the worker cannot continue, for example because it lacks an ACL. Call it only once.
+   * Joins the group, and calls the handler for each record until the queue is closed. A record is accepted when its
+   * handler resolves. When the handler throws, the record is attempted again after the delay of `retry`, by any worker.
+   * After the last attempt or a `NonRetriableError` it is written to `deadLetter`, or rejected. Rejects if the worker
+   * cannot continue, for example because it lacks an ACL. Call it only once.
    */
   async run(options: QueueRunOptions, handler: RecordHandler<K, V>): Promise<void>
   async run(handler: RecordHandler<K, V>): Promise<void>
@@ -120,8 +121,9 @@ export class Queue<K = Uint8Array, V = Uint8Array> implements AsyncDisposable {
   }
 
   /**
-   * Takes no more records, leaves the group, waits for the handlers and acknowledges their records. Never rejects, and resolves after `timeoutMs` (30 s) at
-   * the latest: the signals of the remaining handlers are then aborted, and their records are delivered again.
+   * Takes no more records, leaves the group, waits for the handlers and acknowledges their records. Never rejects, and
+   * resolves after `timeoutMs` (30 s) at the latest: the signals of the remaining handlers are then aborted, and their
+   * records are delivered again.
    */
   close(options: CloseOptions = {}): Promise<void> {
     return this.ending.close(validOrDefaults('queue.close', CLOSE_OPTIONS, options).timeoutMs)

@@ -43,7 +43,10 @@ const KEPT_MS = 300_000
 /** Jobs are started for this long before yielding to the event loop, for heartbeats and renewals. */
 const SLICE_MS = 20
 
-/** Runs the jobs that were acquired, at most `concurrency` at a time, and decides how many more to take. A job that waits for a retry has no slot. */
+/**
+ * Runs the jobs that were acquired, at most `concurrency` at a time, and decides how many more to take. A job that
+ * waits for a retry has no slot.
+ */
 export class Worker {
   private readonly deps: WorkerDeps
   private readonly isolation: Isolation

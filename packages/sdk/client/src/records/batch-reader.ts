@@ -90,7 +90,10 @@ export class BatchReader {
     this.nextRead = range.from
   }
 
-  /** The offset after the last batch that was read, including control records and gaps, but not above the end of the range. */
+  /**
+   * The offset after the last batch that was read, including control records and gaps, but not above the end of the
+   * range.
+   */
   get next(): number {
     return Math.min(this.nextRead, this.range.below)
   }

@@ -50,12 +50,18 @@ export class RecordDecoder<K, V> {
     this.loadingParts = (['key', 'value'] as const).filter((part) => options[part]?.prepareDecode !== undefined)
   }
 
-  /** Whether a format has ever received a response. Until then, an error is probably a misconfiguration, such as a wrong URL. */
+  /**
+   * Whether a format has ever received a response. Until then, an error is probably a misconfiguration, such as a wrong
+   * URL.
+   */
   get hasLoaded(): boolean {
     return this.loadingParts.some((part) => RESPONDED.has(this.options[part] as object))
   }
 
-  /** Loads what the formats need for these records; undefined when nothing is missing. Failed attempts are retried for `timeoutMs`, unless access was denied. */
+  /**
+   * Loads what the formats need for these records; undefined when nothing is missing. Failed attempts are retried for
+   * `timeoutMs`, unless access was denied.
+   */
   prepare(records: readonly ConsumedRecord[], timeoutMs: number): Promise<void> | undefined {
     if (this.loadingParts.length === 0) return undefined
     const missing = this.missing(records)

@@ -118,8 +118,8 @@ export class RecordEncoder<K, V> {
   }
 
   /**
-   * Returns the encoded record. If a format has to load something first, returns a promise of it, which never rejects but resolves with the
-   * error. Throws `EncodingError`, and `KafkaError` for a record that is too large.
+   * Returns the encoded record. If a format has to load something first, returns a promise of it, which never rejects
+   * but resolves with the error. Throws `EncodingError`, and `KafkaError` for a record that is too large.
    */
   encode(record: ProducerRecord<K, V>): ProducerRecord | Promise<ProducerRecord | Error> {
     if (!this.mustPrepare) return this.encodeNow(record)

@@ -13,8 +13,8 @@ export type ProducerHeaders =
   | readonly { readonly key: string; readonly value: Data | null }[]
 
 /**
- * A record to send. On a compacted topic a null value is a tombstone. The bytes are copied when `send` accepts the record. The types of key
- * and value are those of the producer's formats.
+ * A record to send. On a compacted topic a null value is a tombstone. The bytes are copied when `send` accepts the
+ * record. The types of key and value are those of the producer's formats.
  */
 export interface ProducerRecord<K = Data, V = Data> {
   readonly topic: string
@@ -27,11 +27,17 @@ export interface ProducerRecord<K = Data, V = Data> {
   readonly partition?: number
   /** Milliseconds since the Unix epoch. Default: now, or the time of the delivery for a scheduled record. */
   readonly timestamp?: number
-  /** Schedules the record: it is written to `topic` at this time, at most 366 days from now. A number is in milliseconds since the Unix epoch. */
+  /**
+   * Schedules the record: it is written to `topic` at this time, at most 366 days from now. A number is in milliseconds
+   * since the Unix epoch.
+   */
   readonly deliverAt?: Date | number | undefined
   /** Schedules the record: it is written to `topic` after this delay, such as `'30m'`. */
   readonly deliverAfter?: Duration | undefined
-  /** Names a scheduled record within its topic, in up to 255 bytes. A later record with this ID replaces it, and `cancel` removes it. */
+  /**
+   * Names a scheduled record within its topic, in up to 255 bytes. A later record with this ID replaces it, and
+   * `cancel` removes it.
+   */
   readonly scheduleId?: string | undefined
 }
 
@@ -50,11 +56,16 @@ export interface SentRecord {
   readonly partition: number
   /** The record's offset. It is -1 with acks 0, or if the broker wrote the record but no longer knows its offset. */
   readonly offset: number
-  /** The record's timestamp, or the time when the broker appended it if the topic has `message.timestamp.type=LogAppendTime`. */
+  /**
+   * The record's timestamp, or the time when the broker appended it if the topic has
+   * `message.timestamp.type=LogAppendTime`.
+   */
   readonly timestamp: number
 }
 
-/** A record that was read. Key, value and headers are views of the fetched bytes: copy them if they are kept for long. */
+/**
+ * A record that was read. Key, value and headers are views of the fetched bytes: copy them if they are kept for long.
+ */
 export interface ConsumedRecord<K = Uint8Array, V = Uint8Array> {
   readonly topic: string
   readonly partition: number

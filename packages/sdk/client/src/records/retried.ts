@@ -1,4 +1,5 @@
-// The format of a record in the retry topic of a group: the failed record, with headers for its origin and its failures.
+// The format of a record in the retry topic of a group: the failed record, with headers for its origin and its
+// failures.
 import { DELIVERY_HEADER_PREFIX } from '@millrace/records'
 import { hash } from 'node:crypto'
 import { isRetryTopic, RETRY_PREFIX } from '@millrace/base'

@@ -1,4 +1,5 @@
-// The ACLs of each kind of application. `aclsFor`, `millrace acl add --for` and docs/reference/acls.md all come from this table.
+// The ACLs of each kind of application. `aclsFor`, `millrace acl add --for` and docs/reference/acls.md all come from
+// this table.
 import { argument, MillraceError } from '@millrace/base'
 import type { NewAcl } from '../admin/acls.ts'
 import { check, nonEmpty } from '../options.ts'
@@ -23,9 +24,14 @@ export type ApplicationKind =
   | 'migration-back'
   | 'chaos'
 
-/** An application and the resources that it uses. A name that ends with `*` is a prefix, and `*` alone stands for all names. */
+/**
+ * An application and the resources that it uses. A name that ends with `*` is a prefix, and `*` alone stands for all
+ * names.
+ */
 export interface Application {
-  /** The user that the application authenticates as. A name with a type, such as `Group:ops`, is used as the principal. */
+  /**
+   * The user that the application authenticates as. A name with a type, such as `Group:ops`, is used as the principal.
+   */
   readonly user: string
   readonly kind: ApplicationKind
   /** The topics that the application reads. For `producer` and `send-back`, the topics that it writes. */
@@ -240,8 +246,9 @@ const APPLICATION = objectOf<Application>(
 const PLACEHOLDER = /\{(\w+)\}/
 
 /**
- * The ACLs that an application needs, for `admin.acls.create` or the option `acls` of a test cluster. Throws `MillraceError` CONFIG_INVALID if a
- * parameter that the kind requires is missing, or if one is given that the kind does not use.
+ * The ACLs that an application needs, for `admin.acls.create` or the option `acls` of a test cluster. Throws
+ * `MillraceError` CONFIG_INVALID if a parameter that the kind requires is missing, or if one is given that the kind
+ * does not use.
  */
 export function aclsFor(application: Application): Required<NewAcl>[] {
   check('aclsFor', APPLICATION, application)

@@ -16,8 +16,9 @@ const EARLIEST_RENEWAL = 0.85
 const LATEST_RENEWAL = 0.95
 
 /**
- * Authenticates with a broker. Resolves with the time in milliseconds after which the connection must re-authenticate (KIP-368); Infinity for
- * never. Rejects with `KafkaError` if the broker rejects the credentials, and propagates errors of the password and token callbacks.
+ * Authenticates with a broker. Resolves with the time in milliseconds after which the connection must re-authenticate
+ * (KIP-368); Infinity for never. Rejects with `KafkaError` if the broker rejects the credentials, and propagates errors
+ * of the password and token callbacks.
  */
 export async function authenticate(
   authenticator: Authenticator,

@@ -102,7 +102,10 @@ export function rethrowNeeding(operation: MissingPermission['operation']): (erro
   }
 }
 
-/** Whether the error is, or was caused by, an `AuthorizationError` or a 401 or 403 of the schema registry. Also looks at each item of a `BatchError`. */
+/**
+ * Whether the error is, or was caused by, an `AuthorizationError` or a 401 or 403 of the schema registry. Also looks at
+ * each item of a `BatchError`.
+ */
 export function isAuthorizationError(error: unknown): boolean {
   return findAuthorizationError(error) !== null
 }
@@ -164,7 +167,10 @@ function explanation({ principal, resourceType, resourceNames, operation }: Deni
   return `${principal ?? 'this user'} is not authorized to ${verb} ${resources}. Grant it with: ${commands.join(' && ')}`
 }
 
-/** The `millrace acl add` command that grants a permission, quoted for a POSIX shell. An unknown principal is written as `USER`. */
+/**
+ * The `millrace acl add` command that grants a permission, quoted for a POSIX shell. An unknown principal is written as
+ * `USER`.
+ */
 export function grantCommand(principal: string | null, permission: MissingPermission): string {
   const { resourceType, resourceName, operation } = permission
   // Strip `User:`, unless the rest looks like `Type:name`, which the command would read as a complete principal.

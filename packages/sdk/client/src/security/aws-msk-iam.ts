@@ -17,7 +17,10 @@ export interface AwsCredentials {
   readonly sessionToken?: string | undefined
 }
 
-/** Options of `awsMskIam`. Without `profile`, `roleArn` or `credentials`, the default credentials of the AWS SDK are used. */
+/**
+ * Options of `awsMskIam`. Without `profile`, `roleArn` or `credentials`, the default credentials of the AWS SDK are
+ * used.
+ */
 export interface AwsMskIamOptions {
   /**
    * The AWS region of the cluster. Default: the region in the broker's host name, then `AWS_REGION` or
@@ -79,8 +82,8 @@ const REUSE_MS = 2_000
 const BROKER_REGION = /\.kafka(?:-serverless)?\.([a-z\d-]+)\.amazonaws\.com(?:\.cn)?$/
 
 /**
- * IAM authentication for Amazon MSK, for the option `sasl`. Throws `MillraceError` CONFIG_INVALID for invalid options, and if the package
- * `aws-msk-iam-sasl-signer-js` is not installed.
+ * IAM authentication for Amazon MSK, for the option `sasl`. Throws `MillraceError` CONFIG_INVALID for invalid options,
+ * and if the package `aws-msk-iam-sasl-signer-js` is not installed.
  */
 export function awsMskIam(options: AwsMskIamOptions = {}): CustomSasl {
   check('awsMskIam', OPTIONS, options)

@@ -1,6 +1,9 @@
 import { ConnectionError } from '../errors.ts'
 
-/** What is wrong with a certificate: it is expired or not yet valid, for another host, from an untrusted CA, revoked, missing, or rejected by the peer. */
+/**
+ * What is wrong with a certificate: it is expired or not yet valid, for another host, from an untrusted CA, revoked,
+ * missing, or rejected by the peer.
+ */
 export type CertificateProblem = 'expired' | 'not-yet-valid' | 'name' | 'authority' | 'revoked' | 'missing' | 'refused'
 
 /** The client rejected a broker's certificate, or the broker rejected the client's. */

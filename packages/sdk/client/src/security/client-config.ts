@@ -43,9 +43,10 @@ const KNOWN = new Set([
 ])
 
 /**
- * Reads Kafka's client connection and security settings from a properties file or an object: `bootstrap.servers`, `client.id`, `client.rack`,
- * `max.request.size`, `metadata.max.age.ms`, `security.protocol`, `ssl.…` and `sasl.…`. Other settings are ignored. The result is for `createClient`. Rejects with `MillraceError` CONFIG_INVALID
- * for settings that cannot be honoured, so that no client connects less securely than its file specifies.
+ * Reads Kafka's client connection and security settings from a properties file or an object: `bootstrap.servers`,
+ * `client.id`, `client.rack`, `max.request.size`, `metadata.max.age.ms`, `security.protocol`, `ssl.…` and `sasl.…`.
+ * Other settings are ignored. The result is for `createClient`. Rejects with `MillraceError` CONFIG_INVALID for
+ * settings that cannot be honoured, so that no client connects less securely than its file specifies.
  */
 export async function clientConfig(source: string | Readonly<Record<string, string>>): Promise<ClientConfig> {
   const settings =
@@ -68,7 +69,10 @@ export async function clientConfig(source: string | Readonly<Record<string, stri
   }
 }
 
-/** Like `clientConfig`, for settings that must include `bootstrap.servers`. The result is all that a client or a streams application needs to connect. */
+/**
+ * Like `clientConfig`, for settings that must include `bootstrap.servers`. The result is all that a client or a streams
+ * application needs to connect.
+ */
 export async function connectionOptions(source: string | Readonly<Record<string, string>>): Promise<ConnectionOptions> {
   const { bootstrap, ...others } = await clientConfig(source)
   if (bootstrap !== undefined) return { ...others, bootstrap }

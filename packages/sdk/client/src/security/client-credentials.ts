@@ -11,7 +11,10 @@ export interface ClientCredentials {
   readonly clientSecret: string
   /** The OAuth scopes to request, separated by spaces. Default: the provider decides. */
   readonly scope?: string
-  /** URL-encodes the id and the secret, for providers that decode them (RFC 6749, section 2.3.1). Default false, as in Kafka. */
+  /**
+   * URL-encodes the id and the secret, for providers that decode them (RFC 6749, section 2.3.1). Default false, as in
+   * Kafka.
+   */
   readonly urlEncode?: boolean
 }
 

@@ -7,7 +7,10 @@ import { PROCESS } from '../process-world.ts'
 export const TOKEN_TIMEOUT_MS = 30_000
 const REPEAT_MS = 10_000
 
-/** Loads the package of a cloud provider, which is an optional peer dependency. Throws `MillraceError` CONFIG_INVALID if it is not installed. */
+/**
+ * Loads the package of a cloud provider, which is an optional peer dependency. Throws `MillraceError` CONFIG_INVALID if
+ * it is not installed.
+ */
 export function loadCloudPackage(name: string): unknown {
   const load = createRequire(import.meta.url)
   try {

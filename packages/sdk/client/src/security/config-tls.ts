@@ -8,7 +8,10 @@ import { hasCertificate, NO_CERTIFICATE, type TlsOptions } from './tls.ts'
 /** The magic bytes of a Java keystore (JKS). */
 const JKS = Buffer.from('feedfeed', 'hex')
 
-/** Reads a client's `ssl.…` settings. The format of a file is detected from its content, so `ssl.keystore.type` is not needed. */
+/**
+ * Reads a client's `ssl.…` settings. The format of a file is detected from its content, so `ssl.keystore.type` is not
+ * needed.
+ */
 export async function tlsFrom(settings: ClientSettings): Promise<TlsOptions> {
   const checksName = !settings.has('ssl.endpoint.identification.algorithm')
   return {

@@ -11,7 +11,9 @@ export interface CustomSasl extends TokenOptions {
   readonly custom: SaslMechanism
 }
 
-/** Wraps a SASL mechanism of your own for the option `sasl`. Throws `MillraceError` CONFIG_INVALID if it is incomplete. */
+/**
+ * Wraps a SASL mechanism of your own for the option `sasl`. Throws `MillraceError` CONFIG_INVALID if it is incomplete.
+ */
 export function customSasl(custom: SaslMechanism): CustomSasl {
   check('customSasl', CUSTOM_MECHANISM, custom)
   return { mechanism: 'OAUTHBEARER', token: refuseToken, custom }

@@ -12,7 +12,10 @@ const { objectOf, optional } = argument
 export interface GoogleManagedKafkaOptions {
   /** The path of a credentials file. Default: Application Default Credentials. */
   readonly keyFile?: string | undefined
-  /** The e-mail address of the account. Default: `GOOGLE_MANAGED_KAFKA_AUTH_PRINCIPAL`, then the service account of the credentials. */
+  /**
+   * The e-mail address of the account. Default: `GOOGLE_MANAGED_KAFKA_AUTH_PRINCIPAL`, then the service account of the
+   * credentials.
+   */
   readonly principal?: string | undefined
 }
 
@@ -37,8 +40,8 @@ const PRINCIPAL_VARIABLE = 'GOOGLE_MANAGED_KAFKA_AUTH_PRINCIPAL'
 const LIFETIME_MS = 300_000
 
 /**
- * Authentication for Google Cloud Managed Service for Apache Kafka, for the option `sasl`. Throws `MillraceError` CONFIG_INVALID for invalid options,
- * and if the package `google-auth-library` is not installed.
+ * Authentication for Google Cloud Managed Service for Apache Kafka, for the option `sasl`. Throws `MillraceError`
+ * CONFIG_INVALID for invalid options, and if the package `google-auth-library` is not installed.
  */
 export function googleManagedKafka(options: GoogleManagedKafkaOptions = {}): CustomSasl {
   check('googleManagedKafka', OPTIONS, options)

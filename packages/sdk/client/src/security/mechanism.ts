@@ -37,7 +37,10 @@ export interface TokenOptions {
  */
 export type SaslExchange = AsyncGenerator<Uint8Array, void, Uint8Array>
 
-/** A SASL mechanism of your own, or that of a cloud provider. Its credentials are never sent to HTTP servers, such as the schema registry. */
+/**
+ * A SASL mechanism of your own, or that of a cloud provider. Its credentials are never sent to HTTP servers, such as
+ * the schema registry.
+ */
 export interface SaslMechanism {
   /** The name in the SASL handshake. */
   readonly mechanism: string

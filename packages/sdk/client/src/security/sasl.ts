@@ -42,7 +42,10 @@ class Rejections {
   }
 }
 
-/** Authenticates any number of connections. Keeps the secrets in closures, so that inspecting a client does not reveal them. */
+/**
+ * Authenticates any number of connections. Keeps the secrets in closures, so that inspecting a client does not reveal
+ * them.
+ */
 export interface Authenticator {
   readonly mechanism: string
   /** A description for error messages, such as `as alice with PLAIN`. */

@@ -31,7 +31,10 @@ export interface ClientCounts {
   rebalances: number
 }
 
-/** The request latency of one API. Requests that wait for records or members, such as Fetch and JoinGroup, take long by design. */
+/**
+ * The request latency of one API. Requests that wait for records or members, such as Fetch and JoinGroup, take long by
+ * design.
+ */
 export interface RequestMetrics {
   /** Kafka's name of the API, such as `Produce`. */
   readonly api: string
@@ -39,7 +42,10 @@ export interface RequestMetrics {
   /** Requests without a valid response. */
   readonly errors: number
   readonly sumMs: number
-  /** For each upper bound in milliseconds the number of requests that took at most that long, as in a Prometheus histogram. The last bound is `Infinity`. */
+  /**
+   * For each upper bound in milliseconds the number of requests that took at most that long, as in a Prometheus
+   * histogram. The last bound is `Infinity`.
+   */
   readonly buckets: readonly { readonly le: number; readonly count: number }[]
 }
 

@@ -90,7 +90,10 @@ export interface CommitEvent {
   readonly error: Error | null
 }
 
-/** A partition is blocked, because a format cannot load what it needs for its next records, such as a schema. Other partitions continue. */
+/**
+ * A partition is blocked, because a format cannot load what it needs for its next records, such as a schema. Other
+ * partitions continue.
+ */
 export interface FormatEvent {
   readonly topic: string
   readonly partition: number

@@ -70,7 +70,10 @@ export class Tracing {
     this.options = options
   }
 
-  /** Starts the span `send TOPIC`. Returns the record to send, and a listener that ends the span. Without `injects`, only a record that has a context gets a span. */
+  /**
+   * Starts the span `send TOPIC`. Returns the record to send, and a listener that ends the span. Without `injects`,
+   * only a record that has a context gets a span.
+   */
   send<K, V>(
     record: ProducerRecord<K, V>,
     listener: SendListener,
@@ -98,7 +101,10 @@ export class Tracing {
     this.instruments?.consumed.add(count, operationAttributes('receive', destination, this.options.server))
   }
 
-  /** Runs a handler in the span `process TOPIC`, which ends when the handler returns, or when its promise settles. A batch is from one partition. */
+  /**
+   * Runs a handler in the span `process TOPIC`, which ends when the handler returns, or when its promise settles. A
+   * batch is from one partition.
+   */
   process<T>(group: string | undefined, handled: AnyRecord | readonly AnyRecord[], handle: () => T): T {
     const records = 'topic' in handled ? [handled] : handled
     const [first] = records

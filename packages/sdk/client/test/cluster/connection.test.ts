@@ -16,7 +16,9 @@ afterEach(async () => {
   await Promise.all(servers.splice(0).map((server) => new Promise((resolve) => server.close(resolve))))
 })
 
-/** A server that answers every request with the result of `answer` for its correlation id; null closes the connection. */
+/**
+ * A server that answers every request with the result of `answer` for its correlation id; null closes the connection.
+ */
 async function broker(answer: (correlationId: number) => Buffer | null): Promise<string> {
   const sockets = new Set<Socket>()
   const server = createServer((socket) => {

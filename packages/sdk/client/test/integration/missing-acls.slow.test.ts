@@ -29,7 +29,10 @@ type Names = Readonly<Record<'input' | 'output' | 'dead' | 'group' | 'id', strin
 
 interface Scenario {
   readonly application: (names: Names) => Omit<Application, 'user'>
-  /** Copies the values of `input` to `output`. Values that begin with `bad` fail if the application has a dead letter topic. */
+  /**
+   * Copies the values of `input` to `output`. Values that begin with `bad` fail if the application has a dead letter
+   * topic.
+   */
   readonly run: (client: Client, names: Names, signal: AbortSignal) => Promise<void>
 }
 

@@ -1,5 +1,5 @@
-// The tests in this directory use nothing but Kafka's protocol, so they run against every broker: a test cluster inside this process, or the
-// cluster named by MILLRACE_TEST_BOOTSTRAP=host:port,…
+// The tests in this directory use nothing but Kafka's protocol, so they run against every broker: a test cluster inside
+// this process, or the cluster named by MILLRACE_TEST_BOOTSTRAP=host:port,…
 import type { Client, ClientOptions, ConnectionOptions } from '@millrace/client'
 import { afterAll } from 'vitest'
 import { createTestCluster, type TestCluster } from '../../../../node/testing/src/index.ts'

@@ -135,7 +135,10 @@ export class ShareModel {
     this.world.after(1, () => link.handler.closed())
   }
 
-  /** Restarts a broker with a release whose share group APIs end at this version: 1 for Apache Kafka 4.1, 0 if it has none. */
+  /**
+   * Restarts a broker with a release whose share group APIs end at this version: 1 for Apache Kafka 4.1, 0 if it has
+   * none.
+   */
   restart(broker: number, maxVersion = Number.POSITIVE_INFINITY): void {
     this.maxVersions.set(broker, maxVersion)
     for (const link of this.links) if (link.broker === broker) this.disconnect(link)

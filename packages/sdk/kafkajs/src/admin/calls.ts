@@ -18,7 +18,10 @@ export function callOptions({ timeout }: Timeout): CallOptions {
   return timeoutMs > 0 ? { timeoutMs: Math.min(timeoutMs + CONNECTION_ALLOWANCE_MS, MAX_TIMER_MS) } : {}
 }
 
-/** The items of a call that brokers rejected, each with its error. Any other failure, such as a lost connection, rejects. */
+/**
+ * The items of a call that brokers rejected, each with its error. Any other failure, such as a lost connection,
+ * rejects.
+ */
 export async function rejectedItems<T>(
   items: readonly T[],
   call: Promise<unknown>,

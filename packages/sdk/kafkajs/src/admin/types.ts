@@ -79,7 +79,9 @@ type Operations = {
   fetchOffsets(
     request: Group & { topics?: string[]; resolveOffsets?: boolean },
   ): Promise<{ topic: string; partitions: FetchOffsetsPartition[] }[]>
-  /** Commits offsets for a group without members. `-2` is the current start of a partition, and `-1` means no offset. */
+  /**
+   * Commits offsets for a group without members. `-2` is the current start of a partition, and `-1` means no offset.
+   */
   setOffsets(request: Group & TopicOffsets): Promise<void>
   /** Commits the current start or end of all partitions, for a group without members. */
   resetOffsets(request: Group & { topic: string; earliest: boolean }): Promise<void>
@@ -183,7 +185,9 @@ export type GroupOverview = Group & { protocolType: string }
 /** The states of a classic group. */
 export type ConsumerGroupState = 'Empty' | `${'Preparing' | 'Completing'}Rebalance` | 'Stable' | 'Dead' | 'Unknown'
 
-/** A member of a group. `AssignerProtocol` decodes the buffers, which are empty unless the group is classic and stable. */
+/**
+ * A member of a group. `AssignerProtocol` decodes the buffers, which are empty unless the group is classic and stable.
+ */
 export type MemberDescription = Record<'memberId' | 'clientId' | 'clientHost', string> &
   Record<'memberMetadata' | 'memberAssignment', Buffer>
 

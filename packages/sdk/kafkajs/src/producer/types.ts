@@ -99,6 +99,9 @@ export interface Producer extends Sender, CommonListeners<'producer'> {
   isIdempotent(): boolean
   /** The logger with the producer's namespace. */
   logger(): Logger
-  /** The client behind this object. `disconnect` closes it. Always present, but declared optional so that test doubles need not have it. */
+  /**
+   * The client behind this object. `disconnect` closes it. Always present, but declared optional so that test doubles
+   * need not have it.
+   */
   native?(): Client
 }

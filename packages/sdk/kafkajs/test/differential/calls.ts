@@ -1,4 +1,5 @@
-// Random sequences of producer and admin calls, valid and invalid. A consumer of the same library then reads what they have written.
+// Random sequences of producer and admin calls, valid and invalid. A consumer of the same library then reads what they
+// have written.
 import type { TestCluster } from '@millrace/testing'
 import type { Admin, ICustomPartitioner, Message, Producer, ProducerRecord, RecordMetadata } from 'kafkajs'
 import type { Choices } from './choices.ts'

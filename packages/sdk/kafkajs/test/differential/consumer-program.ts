@@ -1,5 +1,5 @@
-// Generates programs for one consumer. They are deterministic: records are written before the consumer starts, and the handler acts on offsets, never
-// on time. They stay clear of the intended differences in docs/reference/kafkajs.md.
+// Generates programs for one consumer. They are deterministic: records are written before the consumer starts, and the
+// handler acts on offsets, never on time. They stay clear of the intended differences in docs/reference/kafkajs.md.
 import type { Choices } from './choices.ts'
 
 export const RETRIES = 2

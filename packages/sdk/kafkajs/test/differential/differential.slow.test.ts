@@ -1,4 +1,5 @@
-// Runs seeded random programs on kafkajs and on this package, each with a cluster of its own, and compares what they observe.
+// Runs seeded random programs on kafkajs and on this package, each with a cluster of its own, and compares what they
+// observe.
 import { createTestCluster, type TestCluster } from '@millrace/testing'
 import { afterAll, expect, inject, test } from 'vitest'
 import { runCalls } from './calls.ts'

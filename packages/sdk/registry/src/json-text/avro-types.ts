@@ -63,7 +63,10 @@ function instant(units: bigint, digits: number, shown: (text: string) => string 
 /** Avro's time types, by name suffix, with their number of fractional digits. */
 const UNITS = { millis: 3, micros: 6, nanos: 9 } as const
 
-/** Dates and timestamps are instants, times of day are strings. An invalid value, as may result from a wrong unit, stays a number. */
+/**
+ * Dates and timestamps are instants, times of day are strings. An invalid value, as may result from a wrong unit, stays
+ * a number.
+ */
 function timeTypes(avsc: Library): Record<string, LogicalClass> {
   const types: Record<string, LogicalClass> = { date: timeType(avsc, DATE) }
   for (const [unit, digits] of Object.entries(UNITS)) {

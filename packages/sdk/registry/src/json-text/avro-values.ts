@@ -7,8 +7,8 @@ import { hasFields, type RecordValue, valueText } from '../values/record-value.t
 import { parseBytes } from './bytes.ts'
 
 /**
- * Converts a JSON value to a value of an Avro type. A union branch may be named, as in Avro's JSON encoding, but need not be if the value is unambiguous.
- * Throws a `SchemaMismatch`.
+ * Converts a JSON value to a value of an Avro type. A union branch may be named, as in Avro's JSON encoding, but need
+ * not be if the value is unambiguous. Throws a `SchemaMismatch`.
  */
 export function avroValue(type: Type, json: unknown): unknown {
   const { typeName } = type

@@ -1,4 +1,7 @@
-/** The bytes in a JSON value: `{"base64": "…"}`, or a string in the schema language's encoding for bytes. Other values are unchanged. */
+/**
+ * The bytes in a JSON value: `{"base64": "…"}`, or a string in the schema language's encoding for bytes. Other values
+ * are unchanged.
+ */
 export function parseBytes(json: unknown, encoding: 'latin1' | 'base64'): unknown {
   const { base64 } = (json ?? {}) as { readonly base64?: unknown }
   const [text, form] = typeof base64 === 'string' ? [base64, 'base64' as const] : [json, encoding]

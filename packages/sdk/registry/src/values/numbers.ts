@@ -11,7 +11,9 @@ export function shortestFloat(float: number): number {
   return Number(float.toPrecision(9))
 }
 
-/** Converts an integer in another notation, such as `1.0` or `1e3`, to a number or bigint. Other values are unchanged. */
+/**
+ * Converts an integer in another notation, such as `1.0` or `1e3`, to a number or bigint. Other values are unchanged.
+ */
 export function toInteger(json: unknown): unknown {
   const text = json instanceof Decimal ? json.plainText : null
   if (text === null || !/^-?\d{1,20}$/.test(text)) return json

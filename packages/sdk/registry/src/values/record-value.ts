@@ -56,7 +56,9 @@ export interface ValueTextOptions {
   readonly decimals?: 'shown' | 'number'
 }
 
-/** The JSON for display, on one line. Bytes are `{"base64":"…"}`; NaN and the infinities, which JSON lacks, are strings. */
+/**
+ * The JSON for display, on one line. Bytes are `{"base64":"…"}`; NaN and the infinities, which JSON lacks, are strings.
+ */
 export function valueText(value: RecordValue, options: ValueTextOptions = {}): string {
   if (typeof value === 'string') return JSON.stringify(value)
   if (typeof value === 'number' && !Number.isFinite(value)) return `"${value}"`

@@ -19,7 +19,10 @@ export function defaultBytes(field: AvroField, floatsAs: 'float' | 'double'): Bu
   return new DefaultWriter(floatsAs).encodeDefault(field)
 }
 
-/** Whether a reader can fill the field when the writer lacks it. `onStep` is called for each value, and may throw to limit the work. */
+/**
+ * Whether a reader can fill the field when the writer lacks it. `onStep` is called for each value, and may throw to
+ * limit the work.
+ */
 export function hasValidDefault(field: AvroField, onStep?: () => void): boolean {
   return new DefaultWriter('float', onStep).encodeDefault(field) !== null
 }

@@ -23,7 +23,10 @@ const ORDERS = ['ascending', 'descending', 'ignore']
 /** A valid name. It may contain any Unicode letter, as in Avro for Java. */
 const NAME = /^[\p{L}_][\p{L}\p{Nd}_]*$/u
 
-/** Parses a type, and adds its named types to `known`. Defaults are not validated, because Confluent's registry accepts any. */
+/**
+ * Parses a type, and adds its named types to `known`. Defaults are not validated, because Confluent's registry accepts
+ * any.
+ */
 export function parseType(schema: unknown, known: KnownTypes): AvroType {
   return new Parser(known).type(schema, '', 'the schema')
 }

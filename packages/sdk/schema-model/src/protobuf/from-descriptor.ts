@@ -26,7 +26,10 @@ import {
 } from './syntax.ts'
 import { textValue } from './tokens.ts'
 
-/** Reads a compiled file, which some clients register in Base64 instead of its text. Null if the text is not such a file. */
+/**
+ * Reads a compiled file, which some clients register in Base64 instead of its text. Null if the text is not such a
+ * file.
+ */
 export function fromBase64(text: string, descriptor: () => Type): ProtoFile | null {
   if (!/^[A-Za-z\d+/]+={0,2}$/.test(text)) return null
   try {

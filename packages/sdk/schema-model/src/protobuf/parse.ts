@@ -17,7 +17,8 @@ import {
 import { ofBytes, Tokens } from './tokens.ts'
 
 /**
- * Parses a .proto file. Only the syntax is checked: like Confluent's registry, it accepts unknown types and duplicate numbers.
+ * Parses a .proto file. Only the syntax is checked: like Confluent's registry, it accepts unknown types and duplicate
+ * numbers.
  */
 export function parseProto(source: string): ProtoFile {
   checkLength(source)

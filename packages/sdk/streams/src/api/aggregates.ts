@@ -1,8 +1,8 @@
 import { MillraceError } from '@millrace/base'
 
 /**
- * Combines many values into one result. `state` is stored as JSON, so it must be serializable. Each function returns the next state and must not mutate the
- * given one.
+ * Combines many values into one result. `state` is stored as JSON, so it must be serializable. Each function returns
+ * the next state and must not mutate the given one.
  */
 export interface Aggregate<V, R, S = unknown> {
   /** Identifies the kind of state, such as `sum`, so that a different aggregate does not reuse it. */
@@ -89,7 +89,10 @@ export function max<V, T extends number | string>(of: (value: V) => T | null | u
   return extreme('max', without(-Infinity, of), (a, b) => a > b)
 }
 
-/** The infinity that never wins the comparison is treated as a missing value, as in `min((order) => order.price ?? Infinity)`. */
+/**
+ * The infinity that never wins the comparison is treated as a missing value, as in
+ * `min((order) => order.price ?? Infinity)`.
+ */
 function without<V, T>(infinity: number, of: (value: V) => T): (value: V) => T | null {
   return (value) => {
     const found = of(value)

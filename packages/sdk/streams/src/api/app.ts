@@ -19,8 +19,8 @@ import { storedTable, tableStore } from './table-steps.ts'
 
 export interface AppOptions {
   /**
-   * How long an input may have no records before it is idle and no longer holds back the watermark. When all inputs are idle, the clock closes the open
-   * windows. Default: 10 s.
+   * How long an input may have no records before it is idle and no longer holds back the watermark. When all inputs are
+   * idle, the clock closes the open windows. Default: 10 s.
    */
   readonly idle?: Duration
 }
@@ -38,7 +38,10 @@ export interface NamedTableOptions<K, V> extends TableOptions<K, V> {
 }
 
 export interface StreamOptions<K, V> extends TableOptions<K, V> {
-  /** Event time: a function that extracts it from the value, or `arrival` for processing time. Default: the record's timestamp. */
+  /**
+   * Event time: a function that extracts it from the value, or `arrival` for processing time. Default: the record's
+   * timestamp.
+   */
   readonly at?: 'timestamp' | 'arrival' | ((value: V, headers: readonly RecordHeader[]) => Date | number)
 }
 
@@ -77,7 +80,9 @@ export class App {
     this.builder = new Builder(name)
   }
 
-  /** The records of a topic, or of several with the same formats. Tombstones are skipped: only a table can delete a key. */
+  /**
+   * The records of a topic, or of several with the same formats. Tombstones are skipped: only a table can delete a key.
+   */
   stream<V = Uint8Array, K = string>(
     topic: string | readonly string[],
     options: StreamOptions<K, V> = {},
@@ -113,14 +118,18 @@ export class App {
   }
 
   /**
-   * Starts a worker of this application. Resolves when it has joined the group that shares the tasks; each process that calls `run` is a worker. Rejects with
-   * `MillraceError` if an input does not exist or the state of an earlier version would be lost, and with `AuthorizationError` if an ACL is missing.
+   * Starts a worker of this application. Resolves when it has joined the group that shares the tasks; each process that
+   * calls `run` is a worker. Rejects with `MillraceError` if an input does not exist or the state of an earlier version
+   * would be lost, and with `AuthorizationError` if an ACL is missing.
    */
   run(options: RunOptions): Promise<Worker> {
     return startWorker(PROCESS, { topology: this.topology(), idleMs: this.idleMs }, options)
   }
 
-  /** Checks whether `run` could replace the version that has run on a cluster, for example in a deployment pipeline. It starts and changes nothing. */
+  /**
+   * Checks whether `run` could replace the version that has run on a cluster, for example in a deployment pipeline. It
+   * starts and changes nothing.
+   */
   check(options: CheckOptions): Promise<VersionCheck> {
     return checkApp(this.describe('json'), options)
   }

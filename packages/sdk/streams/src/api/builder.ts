@@ -14,7 +14,10 @@ export interface Origin<K, V> {
   readonly value: Format<V>
   /** Whether rows may be in a different partition from the one that their key maps to. */
   readonly isRekeyed: boolean
-  /** Whether the application has set the key format. Otherwise a join adopts that of the other side, so that equal keys are co-partitioned. */
+  /**
+   * Whether the application has set the key format. Otherwise a join adopts that of the other side, so that equal keys
+   * are co-partitioned.
+   */
   readonly hasKeyFormat: boolean
   /** The topic that the key format belongs to: a schema registry may have the key schema only for that topic. */
   readonly keyTopic?: string | undefined

@@ -1,4 +1,5 @@
-// Streams, windowed streams and tables return each other, so they share a file. The other files of this directory build their steps.
+// Streams, windowed streams and tables return each other, so they share a file. The other files of this directory build
+// their steps.
 import { MillraceError } from '@millrace/base'
 import { type Format, json } from '@millrace/client'
 import { any, checkOptions, KEY, optionNames } from '../arguments.ts'
@@ -112,8 +113,8 @@ export class Stream<K, V> {
   }
 
   /**
-   * Changes the keys of the records. Steps that need all records of a key in one task then read them through a repartition topic. Keys are strings unless
-   * a format is given.
+   * Changes the keys of the records. Steps that need all records of a key in one task then read them through a
+   * repartition topic. Keys are strings unless a format is given.
    */
   keyBy(keyOf: RecordFunction<K, V, string>): Stream<string, V>
   keyBy<R>(keyOf: RecordFunction<K, V, R>, options: KeyOption<R>): Stream<R, V>
@@ -185,8 +186,9 @@ export class Stream<K, V> {
   }
 
   /**
-   * Joins each record with the value that was valid for its key at the record's event time. `versions` is a stream or a table whose records are valid from
-   * their own event time. If they pass through a repartition topic, each record waits until the watermark of the versions has reached it.
+   * Joins each record with the value that was valid for its key at the record's event time. `versions` is a stream or a
+   * table whose records are valid from their own event time. If they pass through a repartition topic, each record
+   * waits until the watermark of the versions has reached it.
    */
   asOf<W, R, Kind extends LookupKind = 'inner'>(
     name: string,
@@ -211,14 +213,17 @@ export class Stream<K, V> {
     })
   }
 
-  /** Transforms each value with an asynchronous function, such as a request. A record's offset is committed after its call has completed. */
+  /**
+   * Transforms each value with an asynchronous function, such as a request. A record's offset is committed after its
+   * call has completed.
+   */
   mapAsync<R>(change: RecordFunction<K, V, Promise<R>>, options: AsyncOptions = {}): Stream<K, R> {
     return this.next('mapAsync', mapAsync(change, options), { value: json<R>() })
   }
 
   /**
-   * Passes batches of values to a model, which returns one result per value, in the same order. `merge` combines value and result; by default it returns the
-   * model's result.
+   * Passes batches of values to a model, which returns one result per value, in the same order. `merge` combines value
+   * and result; by default it returns the model's result.
    */
   predict<P, R = P>(
     model: (values: readonly V[]) => Promise<readonly P[]> | readonly P[],
@@ -263,8 +268,8 @@ export class Windowed<K, V, W extends WindowOptions = WindowOptions> {
   }
 
   /**
-   * Aggregates the values of each key and window: `{ n: count() }` makes `{ key, start, end, n }`. Results of sessions that are emitted on change also have
-   * `replaces`.
+   * Aggregates the values of each key and window: `{ n: count() }` makes `{ key, start, end, n }`. Results of sessions
+   * that are emitted on change also have `replaces`.
    */
   aggregate<R, E extends Emit>(
     name: string,
@@ -314,7 +319,8 @@ export class Table<K, V> {
   }
 
   /**
-   * Groups the values by a new key, for `aggregate`. When a value changes, the old one is first subtracted from its group.
+   * Groups the values by a new key, for `aggregate`. When a value changes, the old one is first subtracted from its
+   * group.
    */
   groupBy(selectKey: RecordFunction<K, V, string>): GroupedTable<string, V>
   groupBy<R>(selectKey: RecordFunction<K, V, R>, options: KeyOption<R>): GroupedTable<R, V>
@@ -378,14 +384,18 @@ export class GroupedTable<K, V> {
     this.addAggregate = addAggregate
   }
 
-  /** Aggregates the current values of each group. A group that has lost all of its values remains, with a count of 0. */
+  /**
+   * Aggregates the current values of each group. A group that has lost all of its values remains, with a count of 0.
+   */
   aggregate<R>(name: string, aggregates: ReversibleAggregates<V, R>): Table<K, R> {
     const combined = combine(name, aggregates as AnyAggregates, ['remove'])
     return new Table(this.builder, this.addAggregate<R>(name, combined))
   }
 }
 
-/** A table that is fully replicated to every worker, so that any record can be joined with any key. For small tables. */
+/**
+ * A table that is fully replicated to every worker, so that any record can be joined with any key. For small tables.
+ */
 export class GlobalTable<K, V> {
   /** @internal */
   readonly origin: TableOrigin<K, V>

@@ -19,7 +19,10 @@ import type { Builder, KeyOption, Origin, TableOrigin } from './builder.ts'
 
 /** The options of a table with its own state store. */
 export interface StateOptions {
-  /** The time to live of a key after its last update, in event time. The key is then deleted, here and in downstream steps. Default: unlimited. */
+  /**
+   * The time to live of a key after its last update, in event time. The key is then deleted, here and in downstream
+   * steps. Default: unlimited.
+   */
   readonly ttl?: Duration
 }
 

@@ -22,7 +22,10 @@ interface Lateness {
 interface Aligned extends Lateness {
   /** The start of any one window. Default: 1970-01-01T00:00Z, so that hourly windows start on the hour. */
   readonly align?: Date | number
-  /** Windows of whole days start at midnight in this time zone, such as `Europe/Berlin`, also across daylight saving changes. Default: UTC. */
+  /**
+   * Windows of whole days start at midnight in this time zone, such as `Europe/Berlin`, also across daylight saving
+   * changes. Default: UTC.
+   */
   readonly zone?: string
 }
 
@@ -63,8 +66,8 @@ export const WINDOW: argument.Validator = optionNames<Record<WindowNames, unknow
 
 export interface EmitOptions<E extends Emit = Emit> {
   /**
-   * When results are emitted: `onChange` after each record, or `onClose` once per window, when the watermark has reached its end plus `late`. There is
-   * no default, because either would surprise some users.
+   * When results are emitted: `onChange` after each record, or `onClose` once per window, when the watermark has
+   * reached its end plus `late`. There is no default, because either would surprise some users.
    */
   readonly emit: E
 }

@@ -33,7 +33,10 @@ interface RunningTask {
   times: TaskCommit['times']
 }
 
-/** Runs all tasks of a topology in this process, with in-memory topics and databases, and a clock that only moves when it is advanced. */
+/**
+ * Runs all tasks of a topology in this process, with in-memory topics and databases, and a clock that only moves when
+ * it is advanced.
+ */
 export class MemoryWorker {
   now: number
   private readonly options: MemoryWorkerOptions
@@ -84,7 +87,10 @@ export class MemoryWorker {
     }
   }
 
-  /** Discards all tasks and restarts them from the databases. Uncommitted work is lost; after `send`, `advance` and `settled` there is none. */
+  /**
+   * Discards all tasks and restarts them from the databases. Uncommitted work is lost; after `send`, `advance` and
+   * `settled` there is none.
+   */
   restart(): void {
     for (const running of this.tasks) {
       running.task.end()
@@ -161,7 +167,9 @@ export class MemoryWorker {
     return bytes === null ? 0 : partitionOfKey(bytes, this.options.partitions)
   }
 
-  /** Processes records, and whatever the advancing watermark triggers, until no work is left. Then commits everything. */
+  /**
+   * Processes records, and whatever the advancing watermark triggers, until no work is left. Then commits everything.
+   */
   private run(): void {
     do {
       while (this.queue.length > 0) {

@@ -15,7 +15,10 @@ import type { StoreSpec } from '../task/store.ts'
 import { MemoryWorker } from './memory-worker.ts'
 
 export interface TestDriverOptions {
-  /** The partition count of every topic. Default: 1. With several partitions, results are not in the order of the input records. */
+  /**
+   * The partition count of every topic. Default: 1. With several partitions, results are not in the order of the input
+   * records.
+   */
   readonly partitions?: number
   /** The initial time of the clock. Default: 2026-01-01T00:00Z. */
   readonly now?: Date | number

@@ -8,9 +8,14 @@ export interface Description {
   readonly version?: number
   /** The earlier version numbers, keyed by topology hash. They are set only in a stored description. */
   readonly earlier?: Readonly<Record<string, number>>
-  /** Whether object keys are equal regardless of field order. Missing if the application was first started by a release without this feature. */
+  /**
+   * Whether object keys are equal regardless of field order. Missing if the application was first started by a release
+   * without this feature.
+   */
   readonly hasSortedKeys?: boolean
-  /** The repartition topics in which the field order of a key decides its partition. Only a stored description has them. */
+  /**
+   * The repartition topics in which the field order of a key decides its partition. Only a stored description has them.
+   */
   readonly unsortedTopics?: readonly string[]
   /** The kind of the keys in each repartition topic: `text`, `json`, `bytes`, `custom`, or `schema` with an ID. */
   readonly keyFormats?: Readonly<Record<string, string>>

@@ -21,7 +21,9 @@ interface Layout {
   readonly width: number
 }
 
-/** The topology as SVG: each sub-topology from left to right, topics with round ends, stateful steps in a darker colour. */
+/**
+ * The topology as SVG: each sub-topology from left to right, topics with round ends, stateful steps in a darker colour.
+ */
 export function diagram({ application, parts }: Description): string {
   let top = MARGIN + TITLE
   let width = 0

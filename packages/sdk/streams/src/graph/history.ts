@@ -17,7 +17,10 @@ export interface History {
   readonly readers: Readonly<Record<string, string>>
   /** Maps each topic to the sub-topology that read it before the one in `readers`. */
   readonly formerReaders: Readonly<Record<string, string>>
-  /** The oldest version that assigns each topic to the same tasks as this one. Tasks of older versions must not run at the same time. */
+  /**
+   * The oldest version that assigns each topic to the same tasks as this one. Tasks of older versions must not run at
+   * the same time.
+   */
   readonly sharesTasksFrom: number
 }
 

@@ -23,7 +23,10 @@ export interface Past {
   readonly isAdopting?: (topics: readonly string[]) => boolean
 }
 
-/** The steps whose results would be wrong if `after` resumed with the state of `before`. The state of those in `dropState` may be dropped. */
+/**
+ * The steps whose results would be wrong if `after` resumed with the state of `before`. The state of those in
+ * `dropState` may be dropped.
+ */
 export function findIncompatibilities(
   before: Description,
   after: Description,
@@ -78,7 +81,10 @@ export function renaming(lineage: Lineage, name: string): string {
   return `rename ${name} and add ${name} to dropState: it ${effect}.`
 }
 
-/** The internal topics that `after` no longer reads, although it still has a step or output that their records are destined for. */
+/**
+ * The internal topics that `after` no longer reads, although it still has a step or output that their records are
+ * destined for.
+ */
 export function abandonedTopics(before: Description, after: Description): string[] {
   const [old, next] = [new Lineage(before), new Lineage(after)]
   const written = new Set(

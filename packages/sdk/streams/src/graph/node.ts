@@ -53,7 +53,10 @@ export interface SinkNode {
   readonly keyFormat?: string | undefined
   /** The partition count of an internal topic. Default: that of its source. */
   readonly partitions?: number
-  /** The partition for a row with this key. If it is missing or returns undefined, the key's bytes determine the partition. */
+  /**
+   * The partition for a row with this key. If it is missing or returns undefined, the key's bytes determine the
+   * partition.
+   */
   readonly partitionOf?: (key: unknown) => number | undefined
   /** The format that yields the bytes to partition by, for topics in which equal keys can have different encodings. */
   readonly partitionKey?: Format<unknown>

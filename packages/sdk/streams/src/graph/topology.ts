@@ -2,8 +2,8 @@ import type { StoreSpec } from '../task/store.ts'
 import type { Input, Node, SinkNode, SourceNode, StepNode } from './node.ts'
 
 /**
- * A sub-topology, as in Kafka Streams: a part of the topology that runs as one task per partition of its topics. Sub-topologies are connected only by
- * topics.
+ * A sub-topology, as in Kafka Streams: a part of the topology that runs as one task per partition of its topics.
+ * Sub-topologies are connected only by topics.
  */
 export interface SubTopology {
   /** The first number of a task's id: task `1_3` is partition 3 of sub-topology 1. */
@@ -112,7 +112,8 @@ function connectedComponents(groups: readonly (readonly string[])[]): string[][]
 }
 
 /**
- * Topics that must be co-partitioned, because a step needs the records with equal keys from all of them. Internal topics can be created to match.
+ * Topics that must be co-partitioned, because a step needs the records with equal keys from all of them. Internal
+ * topics can be created to match.
  */
 export function copartitionGroups({ nodes }: SubTopology): string[][] {
   const topics = new Map<string, ReadonlySet<string>>()
@@ -126,7 +127,10 @@ export function copartitionGroups({ nodes }: SubTopology): string[][] {
   return groups
 }
 
-/** Divides the nodes into sub-topologies: nodes belong together if rows pass between them or one reads the state of the other. */
+/**
+ * Divides the nodes into sub-topologies: nodes belong together if rows pass between them or one reads the state of the
+ * other.
+ */
 export function buildTopology(name: string, nodes: readonly Node[]): Topology {
   const globals = globalNodes(nodes)
   const local = nodes.filter((node) => !globals.has(node.name))

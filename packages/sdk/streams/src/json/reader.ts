@@ -1,5 +1,5 @@
-// Reads scalars, and flat objects with known fields, from compact JSON in ASCII. Each function returns undefined for any
-// other input, including escapes, exponents and all errors.
+// Reads scalars, and flat objects with known fields, from compact JSON in ASCII. Each function returns undefined for
+// any other input, including escapes, exponents and all errors.
 
 export type Read = (bytes: Uint8Array) => unknown
 

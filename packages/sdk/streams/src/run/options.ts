@@ -11,7 +11,10 @@ import type { World } from './world.ts'
 export interface SnapshotOptions {
   /** A directory that all workers share, or another storage, such as S3 with `@millrace/streams-s3`. */
   readonly to: string | SnapshotStorage
-  /** How often each task takes a snapshot. At most 12 hours, because changelogs retain tombstones for a day. Default: 10 minutes. */
+  /**
+   * How often each task takes a snapshot. At most 12 hours, because changelogs retain tombstones for a day. Default: 10
+   * minutes.
+   */
   readonly every?: Duration
 }
 
@@ -20,44 +23,64 @@ export interface RunOptions extends StreamsConnection {
   /** The state directory. Each task has a subdirectory in it. Workers on one machine can share it. */
   readonly stateDir: string
   /**
-   * - `exactlyOnce`, the default: results, state and offsets are committed in one transaction. Consumers must read committed records only.
-   * - `atLeastOnce`: results are visible earlier. After a crash, the records since the last commit are reprocessed, and counted twice.
+   * - `exactlyOnce`, the default: results, state and offsets are committed in one transaction. Consumers must read
+   *   committed records only.
+   * - `atLeastOnce`: results are visible earlier. After a crash, the records since the last commit are reprocessed, and
+   *   counted twice.
    */
   readonly guarantee?: 'exactlyOnce' | 'atLeastOnce'
   /** The commit interval. Default: 100 ms. */
   readonly commitInterval?: Duration
   /**
-   * What happens to a record, window or timer that cannot be decoded, processed or written. `fail`, the default, stops the worker. `skip` continues with the
-   * next one. With `{ deadLetter: 'topic' }` the record is written there as it was read, with the error in its headers.
+   * What happens to a record, window or timer that cannot be decoded, processed or written. `fail`, the default, stops
+   * the worker. `skip` continues with the next one. With `{ deadLetter: 'topic' }` the record is written there as it
+   * was read, with the error in its headers.
    */
   readonly onError?: 'fail' | 'skip' | { readonly deadLetter: string }
   /** Where to resume if the next records of an input were deleted before they were processed. Default: `fail`. */
   readonly onOutOfRange?: 'fail' | 'earliest' | 'latest'
-  /** Steps of an earlier version whose state is no longer needed. A version that removes a stateful step refuses to start unless it is listed here. */
+  /**
+   * Steps of an earlier version whose state is no longer needed. A version that removes a stateful step refuses to
+   * start unless it is listed here.
+   */
   readonly dropState?: readonly string[]
   /**
-   * The number of standby replicas: other workers that keep a copy of each task's state, so that one of them can take over at once. Each needs the disk space
-   * and CPU time to write it. Default: 0.
+   * The number of standby replicas: other workers that keep a copy of each task's state, so that one of them can take
+   * over at once. Each needs the disk space and CPU time to write it. Default: 0.
    */
   readonly standbys?: number
   /**
    * Saves snapshots of the state, so that a worker without local state replays less of the changelog. Default: none.
    */
   readonly snapshots?: SnapshotOptions
-  /** The URL at which other processes can reach this one, such as `http://10.0.0.5:8080`. `worker.locate` returns it on every worker. */
+  /**
+   * The URL at which other processes can reach this one, such as `http://10.0.0.5:8080`. `worker.locate` returns it on
+   * every worker.
+   */
   readonly address?: string
-  /** How long an interactive query waits for a task that is starting or moving. With 0 it does not wait. Default: 30 s. */
+  /**
+   * How long an interactive query waits for a task that is starting or moving. With 0 it does not wait. Default: 30 s.
+   */
   readonly queryTimeout?: Duration
-  /** The session timeout: other workers take over the tasks of a worker that has sent no heartbeat for this long. Default: 10 s. */
+  /**
+   * The session timeout: other workers take over the tasks of a worker that has sent no heartbeat for this long.
+   * Default: 10 s.
+   */
   readonly sessionTimeout?: Duration
   /**
-   * How long a stopping task waits while no call of `mapAsync` or `predict` completes. It then stops without a commit, and the records are reprocessed where it
-   * starts next. Default: 20 s.
+   * How long a stopping task waits while no call of `mapAsync` or `predict` completes. It then stops without a commit,
+   * and the records are reprocessed where it starts next. Default: 20 s.
    */
   readonly closeTimeout?: Duration
-  /** Receives the worker's log messages, such as errors after which it retries. A pino logger works. Default: warnings and errors go to `process.emitWarning`. */
+  /**
+   * Receives the worker's log messages, such as errors after which it retries. A pino logger works. Default: warnings
+   * and errors go to `process.emitWarning`.
+   */
   readonly log?: Logger
-  /** For tests: the clock of timers and idle inputs, in milliseconds since 1970. Pass a test cluster, and `cluster.advance` moves it. Default: the system's. */
+  /**
+   * For tests: the clock of timers and idle inputs, in milliseconds since 1970. Pass a test cluster, and
+   * `cluster.advance` moves it. Default: the system's.
+   */
   readonly clock?: { now(): number }
 }
 

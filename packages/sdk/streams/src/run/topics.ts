@@ -52,8 +52,8 @@ function throwUnless(code: ErrorCode, error: unknown): void {
 }
 
 /**
- * Rejects if an input does not exist, or is partitioned differently from the state or from the other inputs of a join. It looks up the inputs, the
- * internal topics and `others`.
+ * Rejects if an input does not exist, or is partitioned differently from the state or from the other inputs of a join.
+ * It looks up the inputs, the internal topics and `others`.
  */
 export async function checkTopics(
   client: Client,
@@ -69,7 +69,10 @@ export async function checkTopics(
   return { existing, counts }
 }
 
-/** Creates the missing internal, output and dead letter topics. Rejects as `checkTopics` does, and if a repartition topic of the `stored` version was deleted. */
+/**
+ * Creates the missing internal, output and dead letter topics. Rejects as `checkTopics` does, and if a repartition
+ * topic of the `stored` version was deleted.
+ */
 export async function prepareTopics(
   client: Client,
   topology: Topology,

@@ -9,7 +9,10 @@ const MAX_KINDS = 100
 
 const ignore = (): void => undefined
 
-/** The log of a worker without the option `log`: warnings and errors become process warnings. Repeats are counted instead of emitted. */
+/**
+ * The log of a worker without the option `log`: warnings and errors become process warnings. Repeats are counted
+ * instead of emitted.
+ */
 export class WarningLog implements Logger {
   readonly debug = ignore
   readonly info = ignore
@@ -89,7 +92,10 @@ export function withReasons(log: Logger): Logger {
 
 const PROGRESS_INTERVAL_MS = 10_000
 
-/** Logs the completion of a restore, and its progress if it takes long. Returns the function that reports how much is left to read. */
+/**
+ * Logs the completion of a restore, and its progress if it takes long. Returns the function that reports how much is
+ * left to read.
+ */
 export function restoreLogger(
   { world, log }: { readonly world: World; readonly log: Logger },
   task: string,

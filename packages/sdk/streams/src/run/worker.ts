@@ -124,7 +124,10 @@ export class Worker implements AsyncDisposable {
     this.group = this.createGroup()
   }
 
-  /** Resolves when the worker has been closed. Rejects if it stops on an error; if the rejection is unhandled, Node exits with that error. */
+  /**
+   * Resolves when the worker has been closed. Rejects if it stops on an error; if the rejection is unhandled, Node
+   * exits with that error.
+   */
   get finished(): Promise<void> {
     return this.ended
   }
@@ -135,13 +138,17 @@ export class Worker implements AsyncDisposable {
   }
 
   /**
-   * The local partitions of the state store of a step or table, as committed. Throws if no store has this name. `locate` finds the worker that owns a key.
+   * The local partitions of the state store of a step or table, as committed. Throws if no store has this name.
+   * `locate` finds the worker that owns a key.
    */
   store<V = unknown, K = string>(name: string): WorkerStore<K, V> {
     return this.queries.store<K, V>(name)
   }
 
-  /** The `address` of the worker that owns a key of a store, which may be this one. Waits while the key's task moves; null if that exceeds `queryTimeout`. */
+  /**
+   * The `address` of the worker that owns a key of a store, which may be this one. Waits while the key's task moves;
+   * null if that exceeds `queryTimeout`.
+   */
   locate(store: string, key: unknown): Promise<string | null> {
     return this.queries.locate(store, key)
   }

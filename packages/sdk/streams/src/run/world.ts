@@ -47,7 +47,9 @@ export type DatabaseChange = readonly [key: Buffer, value: Buffer | null]
 export interface Database {
   readonly isOpen: boolean
   get(key: Buffer): Buffer | undefined
-  /** Resolves with the entries of a range, in the byte order of their keys. With `values: false`, it may omit values. */
+  /**
+   * Resolves with the entries of a range, in the byte order of their keys. With `values: false`, it may omit values.
+   */
   entries(range: KeyRange & { readonly values?: boolean }): Promise<(readonly [key: Buffer, value: Buffer])[]>
   /**
    * Applies the changes atomically and in order. Writes are not synced. They survive a crash of the process, but a

@@ -15,10 +15,12 @@ import { emitComputed, emitDeletion, orNothing } from './tables.ts'
 const UNCOUNTED = '$uncounted'
 
 /**
- * Aggregates all values of a key. The input is a stream, whose values are added, or a table, whose old values are subtracted first. The output is a
- * table. As in Kafka Streams, a key remains when all of its values have been subtracted, with a count of 0.
+ * Aggregates all values of a key. The input is a stream, whose values are added, or a table, whose old values are
+ * subtracted first. The output is a table. As in Kafka Streams, a key remains when all of its values have been
+ * subtracted, with a count of 0.
  *
- * A value that cannot be added is treated as missing: the old one is still subtracted, and it is not itself subtracted later.
+ * A value that cannot be added is treated as missing: the old one is still subtracted, and it is not itself subtracted
+ * later.
  */
 export class AggregateOperator {
   private readonly context: StepContext

@@ -31,8 +31,8 @@ export function windowQueryResult({ result }: CombinedAggregate<unknown>): (stat
 }
 
 /**
- * Tumbling and hopping windows [start, end). A window accepts records until the step's watermark reaches its end, or its final result is emitted. A
- * record whose windows are all closed goes to the output `late`.
+ * Tumbling and hopping windows [start, end). A window accepts records until the step's watermark reaches its end, or
+ * its final result is emitted. A record whose windows are all closed goes to the output `late`.
  */
 export function fixedWindows(step: WindowStep, bounds: WindowBounds): OperatorFactory {
   const { combined } = step

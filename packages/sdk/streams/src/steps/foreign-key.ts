@@ -11,8 +11,10 @@ import { emitChange, orNothing, type ReadableTable, StoredRecord } from './table
 // A foreign-key join takes three steps, because the rows of both sides are in different partitions:
 //
 // 1. The left side subscribes to the key that it refers to: `subscribe` writes to a repartition topic.
-// 2. `respond`, beside the right table, stores the subscribers. It responds at once, and again whenever the right value changes.
-// 3. `resolve`, beside the left table, joins the response with the current left value, unless that refers to another key by now.
+// 2. `respond`, beside the right table, stores the subscribers. It responds at once, and again whenever the right value
+//    changes.
+// 3. `resolve`, beside the left table, joins the response with the current left value, unless that refers to another
+//    key by now.
 
 /** A message with which a left key subscribes to a right key, or unsubscribes. */
 export interface Subscription extends Subscriber {

@@ -4,7 +4,10 @@ import type { Change } from '../task/changes.ts'
 import type { Join } from './stream-join.ts'
 import { emitComputed, lookUp, type TableReader } from './tables.ts'
 
-/** Joins each record of a stream with the current value of a table: that of its own key, or of the key that `selectKey` finds in it. */
+/**
+ * Joins each record of a stream with the current value of a table: that of its own key, or of the key that `selectKey`
+ * finds in it.
+ */
 export function lookupJoin(
   table: TableReader<unknown, unknown>,
   { kind, merge, selectKey }: Join & { readonly selectKey: ((value: unknown, record: StreamRecord) => unknown) | null },

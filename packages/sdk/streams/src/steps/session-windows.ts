@@ -24,18 +24,24 @@ export interface Session {
  */
 const KEPT_LATE = 3
 
-/** Marks a timer that was set with `onChange`. If `emit` has changed since, its sessions still need their final results. */
+/**
+ * Marks a timer that was set with `onChange`. If `emit` has changed since, its sessions still need their final results.
+ */
 const NOT_EMITTED = 1
 
 /**
- * Sessions of records that are at most `gapMs` apart. A record can extend a session, or merge several into one; the result then names those that it
- * `replaces`. A session closes when the step's watermark has passed its end by more than `gapMs`.
+ * Sessions of records that are at most `gapMs` apart. A record can extend a session, or merge several into one; the
+ * result then names those that it `replaces`. A session closes when the step's watermark has passed its end by more
+ * than `gapMs`.
  */
 export class SessionOperator {
   private readonly context: StepContext
   private readonly step: WindowStep
   private readonly gapMs: number
-  /** How long a session is retained after its end. It can still merge with an open one, unless its final result was emitted. */
+  /**
+   * How long a session is retained after its end. It can still merge with an open one, unless its final result was
+   * emitted.
+   */
   private readonly keptMs: number
   private readonly sessions: Store<unknown, readonly Session[]>
   private readonly timers: Timers

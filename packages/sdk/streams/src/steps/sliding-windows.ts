@@ -24,10 +24,11 @@ export interface Slide {
 const EMPTY: Slide = { instants: [], closed: null }
 
 /**
- * Sliding windows [start, end], both inclusive and `sizeMs` apart. A key has a window for each set of records that fits into one: one that ends at
- * each record, and one that begins right after it.
+ * Sliding windows [start, end], both inclusive and `sizeMs` apart. A key has a window for each set of records that fits
+ * into one: one that ends at each record, and one that begins right after it.
  *
- * Only per-timestamp aggregates are stored. Window aggregates are merged from them, because a record is in many windows.
+ * Only per-timestamp aggregates are stored. Window aggregates are merged from them, because a record is in many
+ * windows.
  */
 export class SlidingOperator {
   private readonly context: StepContext

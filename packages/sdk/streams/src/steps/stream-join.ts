@@ -46,7 +46,9 @@ export class StreamJoinOperator {
   private readonly setTimer: (end: number, key: unknown) => void
   private readonly emit: (row: Row) => void
   private readonly late: (row: Row) => void
-  /** The records of a key are stored in lists that span this much time. A record's matches are in two or three of them. */
+  /**
+   * The records of a key are stored in lists that span this much time. A record's matches are in two or three of them.
+   */
   private readonly spanMs: number
 
   constructor(context: StepContext, join: StreamJoin) {

@@ -7,8 +7,8 @@ export interface Change extends StoreEntry<unknown> {
 }
 
 /**
- * The table changes caused by one record or timer. A step that both reads a table and receives its changes must know the previous values, and which changes
- * it has already emitted.
+ * The table changes caused by one record or timer. A step that both reads a table and receives its changes must know
+ * the previous values, and which changes it has already emitted.
  */
 export class Changes {
   private changes: Change[] = []

@@ -1,5 +1,5 @@
-// The model of time, as docs/internals/streams-time.md describes it: the event time of a record, the watermark of a partition, the watermark of a step,
-// and the clock. This module is pure.
+// The model of time, as docs/internals/streams-time.md describes it: the event time of a record, the watermark of a
+// partition, the watermark of a step, and the clock. This module is pure.
 import { assert } from '@millrace/base'
 import type { RecordHeader } from '@millrace/client'
 
@@ -80,7 +80,10 @@ function minimum(inputs: Iterable<Watermark>): Watermark {
   return { time: idle < Infinity ? idle : -Infinity, isIdle: true, clock: Math.min(clock, hold), next, delayMs }
 }
 
-/** A `Watermark` on its way through a repartition topic. `time` is null before the first record, and in a marker that opens a commit. */
+/**
+ * A `Watermark` on its way through a repartition topic. `time` is null before the first record, and in a marker that
+ * opens a commit.
+ */
 export interface Marker {
   /** The ID of the sending task. */
   readonly from: string
@@ -104,7 +107,10 @@ export function readMarker(headers: readonly RecordHeader[]): Marker | null {
   return JSON.parse(Buffer.from(header.value).toString()) as Marker
 }
 
-/** A watermark in the metadata of an offset. `idleFrom` is the watermark plus its lag, or null for an upstream task that is active. */
+/**
+ * A watermark in the metadata of an offset. `idleFrom` is the watermark plus its lag, or null for an upstream task that
+ * is active.
+ */
 type ChannelTime = readonly [time: number | null, idleFrom: number | null, next?: number]
 
 /** The watermark of each upstream task. The empty key holds the watermark of the partition itself. */
@@ -337,7 +343,10 @@ export class StepWatermark implements Watermark {
     return this.holds.size > 0 ? this.time : Math.min(this.upcomingInput - this.timing.delayMs, this.next - 1)
   }
 
-  /** The watermark as the step's operator sees it: the minimum over the active inputs, less the grace period. It never moves back. */
+  /**
+   * The watermark as the step's operator sees it: the minimum over the active inputs, less the grace period. It never
+   * moves back.
+   */
   get closed(): number {
     return this.closedTime
   }
@@ -389,7 +398,10 @@ export class StepWatermark implements Watermark {
     return () => this.holds.delete(hold)
   }
 
-  /** How long the clock takes to reach a timer. Infinity while an input is active, or the clock waits for an upstream result. */
+  /**
+   * How long the clock takes to reach a timer. Infinity while an input is active, or the clock waits for an upstream
+   * result.
+   */
   untilDue(timer: number): number {
     const { clock, next } = this.input
     return clock === next - 1 ? Infinity : timer + this.timing.lateMs - clock

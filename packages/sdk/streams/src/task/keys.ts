@@ -2,7 +2,10 @@ import type { Format, FormatContext } from '@millrace/client'
 import { SmallJson } from '../json/small-json.ts'
 import { forState } from './state-format.ts'
 
-/** How the keys of a store are encoded, and how they are looked up in memory. Two keys are equal if both `group` and `id` are. */
+/**
+ * How the keys of a store are encoded, and how they are looked up in memory. Two keys are equal if both `group` and
+ * `id` are.
+ */
 export interface KeyCodec<K> {
   /**
    * The first level of the in-memory lookup, such as a window start. It is not concatenated with `id`, because V8
@@ -16,7 +19,10 @@ export interface KeyCodec<K> {
   sorted(): KeyCodec<K>
 }
 
-/** The key of a window: its bytes are those of the key and the start as a 64-bit integer, as in Kafka's `TimeWindowedSerializer`. */
+/**
+ * The key of a window: its bytes are those of the key and the start as a 64-bit integer, as in Kafka's
+ * `TimeWindowedSerializer`.
+ */
 export interface WindowKey<K = unknown> {
   readonly key: K
   readonly start: number
@@ -112,7 +118,10 @@ export function latin1(bytes: Uint8Array): string {
 
 const NO_TOPIC: FormatContext = { topic: '', part: 'key' }
 
-/** Strings and numbers are their own ID; other keys are identified by their bytes. The first character distinguishes the two kinds. */
+/**
+ * Strings and numbers are their own ID; other keys are identified by their bytes. The first character distinguishes the
+ * two kinds.
+ */
 function toKeyId<K>(key: K, format: Format<K>): string | number {
   if (typeof key === 'number') return key
   if (typeof key === 'string') return key.charCodeAt(0) <= 1 ? `\u0001${key}` : key

@@ -61,7 +61,10 @@ export class Lists<K, T> {
     else if (items.length < head.items.length) this.store.set(at, { items, last: 0 }, timestamp)
   }
 
-  /** Calls `visit` with each item, in the order in which they were added. An item that it returns replaces the visited one. */
+  /**
+   * Calls `visit` with each item, in the order in which they were added. An item that it returns replaces the visited
+   * one.
+   */
   visit(key: K, start: number, visit: (item: Item<T>) => Item<T> | void): void {
     const head = this.store.get({ key, start, part: 0 })
     if (head === undefined) return
@@ -93,7 +96,10 @@ export function listStore<K, T>(name: string, key: Format<K>, value: Format<T>):
   return { name, keys: partKeys(key), value: chunkFormat(value), role: 'internal' }
 }
 
-/** Bytes before the value of an item: its time (float64), its mark (uint8) and the length of the value (int32), which is -1 for null. */
+/**
+ * Bytes before the value of an item: its time (float64), its mark (uint8) and the length of the value (int32), which is
+ * -1 for null.
+ */
 const ITEM_HEADER = 13
 
 /** Encodes a part as the number of the list's last part (int32), followed by the items. */

@@ -24,8 +24,8 @@ export interface Destination {
 }
 
 /**
- * Encodes rows, checks them against the limits of their topic, and passes them to the host. If a format has to load something first, such as a schema, the
- * row waits, and so do all later rows, to preserve the order.
+ * Encodes rows, checks them against the limits of their topic, and passes them to the host. If a format has to load
+ * something first, such as a schema, the row waits, and so do all later rows, to preserve the order.
  */
 export function sinkOperator(given: SinkNode, to: Destination, pending: PendingWork): Receive {
   const node = { ...given, key: SmallJson.for(given.key), value: SmallJson.for(given.value) }

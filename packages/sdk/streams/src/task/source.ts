@@ -28,7 +28,10 @@ export function termHeaders(step: string): { readonly added: string; readonly re
 /** Processing time waits this long for the next record before it advances with the clock. */
 const ARRIVAL_IDLE_MS = 1000
 
-/** A source node in one task. It turns records into rows, and reports their event times to the watermark of its partition. */
+/**
+ * A source node in one task. It turns records into rows, and reports their event times to the watermark of its
+ * partition.
+ */
 export class Source {
   readonly node: SourceNode
   readonly watermark: InputWatermark | RepartitionWatermark

@@ -36,7 +36,9 @@ export interface StepContext {
    * them. A step removes its store from this set once it has recorded (adopted) those rows.
    */
   readonly adopting: Set<string>
-  /** The lookups of this step set these flags when a function of a table throws, or reads headers, which are not stored. */
+  /**
+   * The lookups of this step set these flags when a function of a table throws, or reads headers, which are not stored.
+   */
   readonly lookups: { hasFailed: boolean; needsHeaders: boolean }
   /** Timers in event time, or by another `clock`. The step must have a store from `timerStore` with this name. */
   timers(store: string, onTimer: OnTimer, clock?: TimerClock): Timers
@@ -45,7 +47,10 @@ export interface StepContext {
    * back.
    */
   watermark(): number
-  /** The watermark up to which state can be deleted. With `atLeastOnce` it is that of the last commit, because later records may be processed again. */
+  /**
+   * The watermark up to which state can be deleted. With `atLeastOnce` it is that of the last commit, because later
+   * records may be processed again.
+   */
   safeWatermark(): number
   /**
    * Returns a lower bound for the step's next event-time timer. It can be behind the watermark when a row arrives,
@@ -61,7 +66,10 @@ export interface StepContext {
    * a timer that fires ahead of a record.
    */
   resume(row: Row, input: ConsumedRecord | null, receive: (row: Row) => void): void
-  /** All values in milliseconds that the step's `late` setting has had in this state, by index. It is `[0]` for a step without one. */
+  /**
+   * All values in milliseconds that the step's `late` setting has had in this state, by index. It is `[0]` for a step
+   * without one.
+   */
   readonly gracePeriods: readonly number[]
   /** Milliseconds since 1970. */
   wallClock(): number
@@ -77,7 +85,10 @@ export interface StepContext {
   equalKey<K>(key: K): K
   /** A string that only equal keys share. */
   keyId(key: unknown): string
-  /** Reports an error in one of several effects of a row or timer, so that the others still happen. Throws if the task has to stop. */
+  /**
+   * Reports an error in one of several effects of a row or timer, so that the others still happen. Throws if the task
+   * has to stop.
+   */
   failed(error: unknown, record: StreamRecord, step?: string): void
   /** Logs a mistake that a worker tolerates. See `TaskHost.warn`. */
   readonly warn?: ((message: string) => void) | undefined
@@ -87,15 +98,18 @@ export interface StepContext {
 }
 
 /**
- * Rows whose results are pending. While there are any, the task does not commit, and the watermark stays where it was when the oldest of them
- * arrived, so that no result is late.
+ * Rows whose results are pending. While there are any, the task does not commit, and the watermark stays where it was
+ * when the oldest of them arrived, so that no result is late.
  */
 export interface PendingWork {
   /** Whether the task has stopped, so that outstanding results are no longer needed. */
   hasEnded(): boolean
   /** Returns the function to call when the row's results have been emitted. */
   begin(row: Row): () => void
-  /** Runs `resume`, which emits results, as part of the task. An error is attributed to the step and to this row, which was passed to `begin`. */
+  /**
+   * Runs `resume`, which emits results, as part of the task. An error is attributed to the step and to this row, which
+   * was passed to `begin`.
+   */
   resume(row: Row, resume: () => void): void
   /** Calls `emit` after all earlier results have been emitted. If the current turn is over, it runs in a later one. */
   deliver(emit: () => void): void
@@ -119,7 +133,9 @@ export interface PendingWork {
   limit(isFull: () => boolean): void
 }
 
-/** Whether a row lacks a key or a value, so that a keyed step must drop it. Such rows are counted, as in Kafka Streams. */
+/**
+ * Whether a row lacks a key or a value, so that a keyed step must drop it. Such rows are counted, as in Kafka Streams.
+ */
 export function isIncomplete({ key, value }: Row, context: StepContext): boolean {
   if (key !== null && value !== null) return false
   context.count(key === null ? 'withoutKey' : 'withoutValue')

@@ -33,7 +33,9 @@ function describeCause(cause: unknown): string {
   return typeof cause === 'string' ? cause : inspect(cause)
 }
 
-/** Passes errors to the task's host. What the host throws stops the task, even if a step or a user function catches it. */
+/**
+ * Passes errors to the task's host. What the host throws stops the task, even if a step or a user function catches it.
+ */
 export class StepErrors {
   /** The record that is being processed. */
   input: ConsumedRecord | null = null

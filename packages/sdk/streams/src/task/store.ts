@@ -232,7 +232,10 @@ export class TaskStore<K, V> implements Store<K, V> {
     if (entry.isDirty) this.check(entry, entry.value)
   }
 
-  /** The changes since the last call, each key once. They must be committed, or the task be discarded. Throws `UnstorableError`. */
+  /**
+   * The changes since the last call, each key once. They must be committed, or the task be discarded. Throws
+   * `UnstorableError`.
+   */
   takeChanges(): StoreChange[] {
     const changes: StoreChange[] = []
     try {

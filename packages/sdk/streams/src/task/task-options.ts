@@ -67,7 +67,10 @@ export interface TaskOptions {
   readonly cacheBytes: number
   /** How many keys a scan reads at a time. Default: 256. */
   readonly pageSize?: number
-  /** Freezes stored values, so that a function that mutates one fails instead of corrupting the state. It is slow, so it is for tests. */
+  /**
+   * Freezes stored values, so that a function that mutates one fails instead of corrupting the state. It is slow, so it
+   * is for tests.
+   */
   readonly freezes?: boolean
   /**
    * Encodes each value as it is set, so that an unstorable value fails its own record. Without this option `set` is

@@ -20,11 +20,13 @@ import { NO_LIMITS, type TopicLimits } from './topic-limits.ts'
 import { forwarder, type Receivers, STEP_SUFFIX, stepWatermarks } from './wiring.ts'
 
 /**
- * One sub-topology for one partition. It has no threads, promises or clocks of its own: records and the time come in through `process` and
- * `advance`, and outputs leave through the host before these return, apart from those of asynchronous steps.
+ * One sub-topology for one partition. It has no threads, promises or clocks of its own: records and the time come in
+ * through `process` and `advance`, and outputs leave through the host before these return, apart from those of
+ * asynchronous steps.
  *
- * The cycle of a worker: `process` records; `await pending.settled()`; `commit()`; write outputs, changelog and offsets in a transaction; write the changes to
- * the database; `written()`. After a failure the task is discarded, and a new one starts from the database.
+ * The cycle of a worker: `process` records; `await pending.settled()`; `commit()`; write outputs, changelog and offsets
+ * in a transaction; write the changes to the database; `written()`. After a failure the task is discarded, and a new
+ * one starts from the database.
  */
 export class Task {
   readonly id: string
@@ -115,7 +117,10 @@ export class Task {
     return heads.length > 1 ? firstRecord(this.ordering, heads, this.clock.realTime) : heads[0]
   }
 
-  /** Processes an input record. Until the first `advance` reports otherwise, no topic is assumed to have further records. */
+  /**
+   * Processes an input record. Until the first `advance` reports otherwise, no topic is assumed to have further
+   * records.
+   */
   process(record: ConsumedRecord): void {
     let hasMoved = this.isNew
     if (this.isNew) {
@@ -137,8 +142,9 @@ export class Task {
   }
 
   /**
-   * Advances the clock that detects idle inputs. The first call only fires the timers that were due before the start: the clock applies from the second call
-   * on. `unread` has the topics with records that this task has not processed yet. The application's timers fire by `wallClock`, which can jump.
+   * Advances the clock that detects idle inputs. The first call only fires the timers that were due before the start:
+   * the clock applies from the second call on. `unread` has the topics with records that this task has not processed
+   * yet. The application's timers fire by `wallClock`, which can jump.
    */
   advance(now: number, unread: readonly string[] = [], wallClock: number = now): void {
     const monotonic = Math.max(this.clock.now, now)

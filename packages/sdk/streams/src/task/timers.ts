@@ -20,8 +20,8 @@ export type TimerClock = 'event' | 'records' | 'wall'
 export type OnTimer = (time: number, key: unknown, mark: number) => void
 
 /**
- * Timers are state: they are stored with the data and survive a restart. A timer may fire twice after a restart, or after it was cancelled, so its
- * step checks its own state to see whether anything is due.
+ * Timers are state: they are stored with the data and survive a restart. A timer may fire twice after a restart, or
+ * after it was cancelled, so its step checks its own state to see whether anything is due.
  */
 export interface Timers {
   /** Sets a timer. `mark` is an integer below 256 (default 0) that is passed back to the step when the timer fires. */

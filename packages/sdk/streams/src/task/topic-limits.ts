@@ -1,6 +1,9 @@
 import type { RecordHeader } from '@millrace/client'
 
-/** The limits of a topic. A task checks each record where it is created, because a rejected commit does not identify the input that caused it. */
+/**
+ * The limits of a topic. A task checks each record where it is created, because a rejected commit does not identify the
+ * input that caused it.
+ */
 export interface TopicLimits {
   /** The maximum size of a batch. */
   readonly maxBytes: number
@@ -54,7 +57,10 @@ export function sizeRefusal({ maxBytes }: TopicLimits, bytes: number): string | 
   return bytes <= maxBytes ? null : `has ${bytes} bytes, and its topic accepts at most ${maxBytes} (max.message.bytes)`
 }
 
-/** The maximum overhead of a record in an internal topic: the batch, and the headers for its event time and its old value. */
+/**
+ * The maximum overhead of a record in an internal topic: the batch, and the headers for its event time and its old
+ * value.
+ */
 export const INTERNAL_BYTES = 150
 
 const BATCH_HEADER_BYTES = 61

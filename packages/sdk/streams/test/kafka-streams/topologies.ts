@@ -1,7 +1,8 @@
 import { type Format, json, text } from '@millrace/client'
 import { type App, count, type Stream, streams, sum, type WindowOptions } from '@millrace/streams'
 
-// The topologies of Recordings.java. Values of "a" and "b" are integers, results are text. Keys of windows are written as KEY@START-END.
+// The topologies of Recordings.java. Values of "a" and "b" are integers, results are text. Keys of windows are written
+// as KEY@START-END.
 
 export const INTEGER: Format<number> = json<number>()
 

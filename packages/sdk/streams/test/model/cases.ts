@@ -57,7 +57,10 @@ export function caseOf(seed: number, { fails = false, hasCalls = false } = {}): 
   return { program, failures, arrivals, disturbances: disturbancesOf(random, arrivals.at(-1)?.at ?? START) }
 }
 
-/** A case with event times that differ from the timestamps, long grace periods, a backfill, and new versions of the program. */
+/**
+ * A case with event times that differ from the timestamps, long grace periods, a backfill, and new versions of the
+ * program.
+ */
 export function timeCase(seed: number): Case {
   const random = new Random(seed + 0.5)
   const [lateMs, steps] = [random.pick([0, 20_000]), random.pick([1, 1, 2, 2, 3])]

@@ -11,7 +11,9 @@ interface Rate {
 
 const START = Date.UTC(2026, 0, 1)
 
-/** 3,000 values of one key, with more than a megabyte. The latest one comes first, so that no window closes meanwhile. */
+/**
+ * 3,000 values of one key, with more than a megabyte. The latest one comes first, so that no window closes meanwhile.
+ */
 const records = Array.from({ length: 3000 }, (_, at) => ({
   key: 'EUR',
   value: { rate: at, source: randomBytes(200).toString('hex') },

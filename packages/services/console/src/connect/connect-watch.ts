@@ -15,7 +15,10 @@ const MAX_GROUPS = 100
 /** The max number of workers of a group that are tried. */
 const MAX_ADDRESSES = 3
 
-/** What is known about connectors and applications besides their groups. The connectors are not filtered by the user's permissions. */
+/**
+ * What is known about connectors and applications besides their groups. The connectors are not filtered by the user's
+ * permissions.
+ */
 export interface ProgramWatches {
   readonly connect: ConnectWatch
   readonly topologies: Topologies

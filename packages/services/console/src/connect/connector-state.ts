@@ -35,7 +35,10 @@ export interface ConnectorState extends RunStatus {
   readonly deadLetters: string | null
 }
 
-/** Parses the response to `/connectors?expand=status&expand=info`, ignoring anything not in Kafka Connect's format. Sorted by name. */
+/**
+ * Parses the response to `/connectors?expand=status&expand=info`, ignoring anything not in Kafka Connect's format.
+ * Sorted by name.
+ */
 export function parseConnectors(answer: unknown): readonly ConnectorState[] {
   return Object.entries(asObject(answer))
     .slice(0, MAX_CONNECTORS)

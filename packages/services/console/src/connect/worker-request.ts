@@ -16,8 +16,8 @@ export interface WorkerRequest {
 }
 
 /**
- * Calls the REST API of a worker. Resolves with the JSON response, or null if it is empty. Does not follow redirects. Rejects with `MillraceError`
- * if the worker does not respond, or rejects the request.
+ * Calls the REST API of a worker. Resolves with the JSON response, or null if it is empty. Does not follow redirects.
+ * Rejects with `MillraceError` if the worker does not respond, or rejects the request.
  */
 export function requestWorker(address: WorkerAddress, workerRequest: WorkerRequest): Promise<unknown> {
   const { url, host, login } = address

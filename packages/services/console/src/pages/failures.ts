@@ -1,4 +1,6 @@
-/** An error of a client, the cluster or a schema registry, worded for the user. Any other error is a bug in the console. */
+/**
+ * An error of a client, the cluster or a schema registry, worded for the user. Any other error is a bug in the console.
+ */
 export interface Failure extends Error {
   /** How the user can fix the problem. */
   readonly fix: string | null

@@ -74,8 +74,9 @@ export function createConsoleServer(deps: ConsoleDeps): FastifyInstance {
 }
 
 /**
- * Protects against DNS rebinding and cross-origin requests. Forms are accepted only from the console's own origin. With login enabled,
- * any host name is allowed, such as that of a proxy, because browsers send the session cookie only to the name that set it.
+ * Protects against DNS rebinding and cross-origin requests. Forms are accepted only from the console's own origin. With
+ * login enabled, any host name is allowed, such as that of a proxy, because browsers send the session cookie only to
+ * the name that set it.
  */
 function protect(server: FastifyInstance, { hasLogin }: Sessions): void {
   const further = hasLogin ? ['*'] : []

@@ -18,8 +18,8 @@ export interface ConsoleOptions {
     report?(source: string, findings: readonly Finding[]): void
   }
   /**
-   * URLs of the Kafka Connect REST API, one per worker group, such as `http://connect-1:8083`. They can include credentials. Default: those
-   * that the workers advertise, if the console can reach them.
+   * URLs of the Kafka Connect REST API, one per worker group, such as `http://connect-1:8083`. They can include
+   * credentials. Default: those that the workers advertise, if the console can reach them.
    */
   readonly connectUrls?: readonly string[]
   /** The consoles of the other nodes, if this console runs on a node. */

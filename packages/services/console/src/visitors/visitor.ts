@@ -29,7 +29,10 @@ interface DatedPermissions extends Permissions {
   readonly readMs: number
 }
 
-/** A user of the console. `client` has that user's permissions, so the cluster authorizes everything that is done with it. */
+/**
+ * A user of the console. `client` has that user's permissions, so the cluster authorizes everything that is done with
+ * it.
+ */
 export class Visitor {
   readonly name: string | null
   readonly client: Client

@@ -22,7 +22,10 @@ export interface PresentedCertificate {
   readonly validTo: Date
 }
 
-/** Verifies the certificate of every address as a client with these options would. Unreachable addresses are left to other checks. */
+/**
+ * Verifies the certificate of every address as a client with these options would. Unreachable addresses are left to
+ * other checks.
+ */
 export async function checkCertificates(
   addresses: readonly string[],
   tls: TlsOptions,

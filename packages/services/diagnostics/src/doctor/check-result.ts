@@ -15,7 +15,10 @@ export interface CheckResult {
     | 'versions'
     | 'clocks'
     | 'permissions'
-  /** `problem`: something does not work now. `warning`: it works, but something needs attention, or could not be checked. */
+  /**
+   * `problem`: something does not work now. `warning`: it works, but something needs attention, or could not be
+   * checked.
+   */
   readonly severity: 'ok' | 'warning' | 'problem'
   readonly message: string
   /** The suggested fix, or null if none is needed. */

@@ -16,7 +16,10 @@ export interface NodeReport {
 /** The tolerated clock skew. It cannot be much lower, because the `Date` header has a resolution of one second. */
 const TOLERATED_MS = 2_000
 
-/** Compares the clocks of the nodes. A cluster without HTTP endpoints, such as Apache Kafka, reports no times, which is not a problem. */
+/**
+ * Compares the clocks of the nodes. A cluster without HTTP endpoints, such as Apache Kafka, reports no times, which is
+ * not a problem.
+ */
 export function checkClocks(asked: readonly NodeReport[]): readonly CheckResult[] {
   if (asked.length === 1) return orOk('clocks', [], 'There is only one broker, and so only one clock.')
   if (asked.every(({ url, failure }) => url === null && failure === undefined))

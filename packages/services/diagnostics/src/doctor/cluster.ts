@@ -96,7 +96,10 @@ export async function checkTopics(
   )
 }
 
-/** Reports log directories that have failed, are stalled, reject writes or are almost full, and topics that stay on disk because their uploads are behind. */
+/**
+ * Reports log directories that have failed, are stalled, reject writes or are almost full, and topics that stay on disk
+ * because their uploads are behind.
+ */
 export function checkDisks(
   logDirs: readonly LogDir[],
   { settings, metrics }: BrokerReports = {},

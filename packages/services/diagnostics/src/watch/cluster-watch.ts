@@ -85,7 +85,10 @@ export class ClusterWatch implements ClusterView {
     this.wake()
   }
 
-  /** Signals that a page is being viewed. An idle watch is refreshed once a minute, or less often if the cluster is large. */
+  /**
+   * Signals that a page is being viewed. An idle watch is refreshed once a minute, or less often if the cluster is
+   * large.
+   */
   markViewed(): void {
     const wasUnseen = !this.isViewed
     this.viewedMs = this.world.now()

@@ -58,7 +58,10 @@ export class OffsetHistory {
     return offset >= (this.offsets[0] ?? Number.POSITIVE_INFINITY)
   }
 
-  /** The approximate time at which this offset was written; an upper bound if it is older than the first sample. Null if it is not written yet. */
+  /**
+   * The approximate time at which this offset was written; an upper bound if it is older than the first sample. Null if
+   * it is not written yet.
+   */
   writtenAt(offset: number): number | null {
     const after = this.offsets.findIndex((end) => end > offset)
     if (after === -1) return null

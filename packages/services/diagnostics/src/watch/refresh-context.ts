@@ -46,7 +46,10 @@ export class Gaps {
   /** The broker that each broker-specific gap belongs to. */
   private readonly brokers = new Map<string, number>()
 
-  /** Runs a part of a refresh. If it fails, records the reason as a gap and returns null, so that the other parts continue. */
+  /**
+   * Runs a part of a refresh. If it fails, records the reason as a gap and returns null, so that the other parts
+   * continue.
+   */
   async capture<T>(what: string, read: () => Promise<T>): Promise<T | null> {
     try {
       const found = await read()

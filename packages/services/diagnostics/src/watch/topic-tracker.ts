@@ -109,7 +109,9 @@ export class TopicTracker {
     this.traffic = null
   }
 
-  /** Bytes per second that producers write: as the nodes count them, or estimated from the size of the records on disk. */
+  /**
+   * Bytes per second that producers write: as the nodes count them, or estimated from the size of the records on disk.
+   */
   get writtenPerSecond(): number | null {
     return this.rates?.written ?? this.records?.written ?? null
   }

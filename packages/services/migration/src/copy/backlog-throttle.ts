@@ -57,7 +57,10 @@ export class BacklogThrottle {
 /** If copying fails for this long, the records that reach the source meanwhile count as backlog. */
 const OUTAGE_MS = 5_000
 
-/** Separates a copy's backlog from new records at the source. Only the backlog is throttled: otherwise the copy of a busy topic would never catch up. */
+/**
+ * Separates a copy's backlog from new records at the source. Only the backlog is throttled: otherwise the copy of a
+ * busy topic would never catch up.
+ */
 export class Backlog {
   /** Whether the partition is currently copying its backlog. */
   isAtWork = false

@@ -31,7 +31,10 @@ export class SourceOffsets {
     return { earliest, latest }
   }
 
-  /** The offset of the record with the highest timestamp; null if there is none, or if the source is too old to report it. */
+  /**
+   * The offset of the record with the highest timestamp; null if there is none, or if the source is too old to report
+   * it.
+   */
   async newestRecord(topicPartition: TopicPartition): Promise<number | null> {
     return this.listOffset(topicPartition, 'max-timestamp').catch((error: unknown) => {
       if (error instanceof KafkaError && error.code === ErrorCode.UNSUPPORTED_VERSION) return null

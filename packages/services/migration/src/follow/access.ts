@@ -104,7 +104,10 @@ function accessProblem(what: Kind, error: Error): AccessProblem {
 interface AccessClusters {
   readonly source: Client
   readonly target: Client
-  /** Called after the source was read and before anything is changed here. Rejects if another cluster may have responded. */
+  /**
+   * Called after the source was read and before anything is changed here. Rejects if another cluster may have
+   * responded.
+   */
   readonly confirmSource?: () => Promise<void>
 }
 

@@ -23,7 +23,10 @@ export interface FailbackResult {
 export interface FailbackOptions {
   /** Called with the number of records each time some are copied back. */
   readonly onRecords?: (records: number) => void
-  /** For how long promoted topics must stay unchanged, so that a producer that still writes here is noticed. Default 3 s. */
+  /**
+   * For how long promoted topics must stay unchanged, so that a producer that still writes here is noticed. Default 3
+   * s.
+   */
   readonly quietMs?: number
   /** Replaces the default timer. */
   readonly sleep?: Sleep
@@ -34,9 +37,9 @@ const SHARE_GROUP =
   'the progress of a share group is not copied: set its start offsets at the source, then delete it here'
 
 /**
- * Fails a migration back: the source gets the records written here since the promotion, and the offsets of the migrated groups. No producer may write to
- * the source meanwhile. Safe to rerun, even after the producers have moved back, as long as the source has the last record from here.
- * `topics` must include the related topics; see `withRelated`.
+ * Fails a migration back: the source gets the records written here since the promotion, and the offsets of the migrated
+ * groups. No producer may write to the source meanwhile. Safe to rerun, even after the producers have moved back, as
+ * long as the source has the last record from here. `topics` must include the related topics; see `withRelated`.
  */
 export async function failBack(
   { source, target }: { readonly source: Client; readonly target: Client },

@@ -31,7 +31,9 @@ export interface PromoteOptions {
   readonly isDryRun?: boolean
   /** Promotes even if ACLs or quotas cannot be copied. The result's `note` then says why. */
   readonly ignoresAclErrors?: boolean
-  /** For how long the source must stay unchanged, so that a producer that still writes there is noticed. Default 3 s. */
+  /**
+   * For how long the source must stay unchanged, so that a producer that still writes there is noticed. Default 3 s.
+   */
   readonly quietMs?: number
   /** Replaces the default timer. */
   readonly sleep?: Sleep

@@ -14,7 +14,9 @@ export function copyName(name: string, prefix: string): string {
   return isRetryTopic(name) ? name : prefix + name
 }
 
-/** The retry topics among `names` whose groups read one of `topics` in this cluster, or whose offsets cannot be read. */
+/**
+ * The retry topics among `names` whose groups read one of `topics` in this cluster, or whose offsets cannot be read.
+ */
 export async function findRetryTopics(
   client: Client,
   names: readonly string[],

@@ -43,7 +43,10 @@ const UNKNOWN = 'the source has no such topic, or it holds the state of its brok
 /** The maximum number of topics per request. */
 const CHUNK_SIZE = 200
 
-/** Creates a copy for each topic. The brokers then begin to copy records, ACLs and quotas. Idempotent: existing copies stay. Throws if the brokers copy from another cluster. */
+/**
+ * Creates a copy for each topic. The brokers then begin to copy records, ACLs and quotas. Idempotent: existing copies
+ * stay. Throws if the brokers copy from another cluster.
+ */
 export async function startMove(
   source: Client,
   target: Client,

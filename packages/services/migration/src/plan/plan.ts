@@ -30,7 +30,10 @@ export interface MovePlan {
 const BYTES_PER_SECOND = 30_000_000
 const NOTHING = { topics: 0, partitions: 0, bytes: null, seconds: null }
 
-/** Finds out what will be copied, how long it takes, and what will not arrive or will work in another way. Changes nothing. */
+/**
+ * Finds out what will be copied, how long it takes, and what will not arrive or will work in another way. Changes
+ * nothing.
+ */
 export async function planMove(
   source: Client,
   target: Client,

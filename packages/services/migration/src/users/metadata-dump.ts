@@ -15,7 +15,10 @@ export const DUMP_FIX =
 
 const MECHANISMS: Readonly<Record<number, ScramMechanism>> = { 1: 'SCRAM-SHA-256', 2: 'SCRAM-SHA-512' }
 const SCRAM_RECORD = /payload: (\{"type":"(?:REMOVE_)?USER_SCRAM_CREDENTIAL_RECORD".*)/
-/** A line of `kafka-configs.sh --zookeeper … --describe --entity-type users`. Quotas are in the same list as credentials. */
+/**
+ * A line of `kafka-configs.sh --zookeeper … --describe --entity-type users`. Quotas are in the same list as
+ * credentials.
+ */
 const USER = /^Configs for user-principal '(.*)' are (.*)/
 const CREDENTIAL =
   /(SCRAM-SHA-(?:256|512))=(?:salt=([^,]+),stored_key=([^,]+),server_key=([^,]+),iterations=(\d{4,}))?/g
@@ -41,7 +44,10 @@ interface DumpFile {
   readonly records: (DumpedRecord & { readonly offset: number })[]
 }
 
-/** Reads what `kafka-dump-log --cluster-metadata-decoder` has printed, whatever the order of its files. Throws if a part of the log is missing. Also reads what `kafka-configs --zookeeper` has printed. */
+/**
+ * Reads what `kafka-dump-log --cluster-metadata-decoder` has printed, whatever the order of its files. Throws if a part
+ * of the log is missing. Also reads what `kafka-configs --zookeeper` has printed.
+ */
 export async function readDump(file: string): Promise<DumpedUsers> {
   try {
     const { parts, fromZooKeeper } = await readContents(file)

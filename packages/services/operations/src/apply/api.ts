@@ -2,7 +2,10 @@
 import type { ClusterFile, LoadOptions } from './file/cluster-file.ts'
 import type { ApplyOptions, ClusterExport, ClusterPlan, ExportOptions, PlanOptions } from './types.ts'
 
-/** Reads a YAML or JSON file, or a directory of them. Rejects with `MillraceError` CONFIG_INVALID, which names the file and line of each problem. */
+/**
+ * Reads a YAML or JSON file, or a directory of them. Rejects with `MillraceError` CONFIG_INVALID, which names the file
+ * and line of each problem.
+ */
 export async function loadClusterFile(path: string, options: LoadOptions = {}): Promise<ClusterFile> {
   return (await import('./file/load.ts')).load(path, options)
 }

@@ -184,7 +184,10 @@ function toText({ value, form, error, source }: PartValue): Pick<DecodedPart, 't
   }
 }
 
-/** The value of a part as it is displayed: parsed JSON with all digits of its numbers, or text. Undefined for a value that could not be decoded. */
+/**
+ * The value of a part as it is displayed: parsed JSON with all digits of its numbers, or text. Undefined for a value
+ * that could not be decoded.
+ */
 export function displayValue({ decoder, text }: DecodedPart): RecordValue | undefined {
   if (text === null) return undefined
   return decoder === 'text' || decoder === 'hex' ? text : parseValue(text)

@@ -21,7 +21,10 @@ export interface TopicBounds {
   readonly onlyLed?: boolean | undefined
 }
 
-/** Finds the offsets of a topic that are within bounds, for each partition. Throws for a topic or partition that does not exist. */
+/**
+ * Finds the offsets of a topic that are within bounds, for each partition. Throws for a topic or partition that does
+ * not exist.
+ */
 export async function resolveRanges(
   { admin }: Client,
   topic: string,

@@ -26,7 +26,9 @@ export interface PageRequest {
   /** The partitions to read. Default: all. */
   readonly partitions?: readonly number[] | undefined
   readonly count: number
-  /** The page ends with the record that reaches this many bytes. Default 8 MB, or less in a process with little memory. */
+  /**
+   * The page ends with the record that reaches this many bytes. Default 8 MB, or less in a process with little memory.
+   */
   readonly maxBytes?: number | undefined
   readonly signal?: AbortSignal | undefined
 }

@@ -7,7 +7,9 @@ import type { FieldPath, RecordView } from '../record-view.ts'
 import { type Token, tokenize } from '../tokens.ts'
 import { parsePath } from './field-path.ts'
 
-/** Whether a condition is true of a record; null if it is unknown, as in SQL. Only records for which it is true match. */
+/**
+ * Whether a condition is true of a record; null if it is unknown, as in SQL. Only records for which it is true match.
+ */
 type Verdict = boolean | null
 type Condition = (record: RecordView) => Verdict
 

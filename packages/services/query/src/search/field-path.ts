@@ -2,7 +2,9 @@ import type { FieldPath } from '../record-view.ts'
 
 const STEP = /\.(?:("(?:[^"\\]|\\.)*")|([^.["][^.[]*))|\[(#-)?(\d+)\]/y
 
-/** Parses the operand of `->>` in SQL: a name, or a path such as `$.items[0]."first-name"`. Null for an invalid path. */
+/**
+ * Parses the operand of `->>` in SQL: a name, or a path such as `$.items[0]."first-name"`. Null for an invalid path.
+ */
 export function parsePath(text: string): FieldPath | null {
   if (!/^(?:\$|\[.+\]$)/.test(text)) return [text]
   const path: (string | number)[] = []

@@ -24,7 +24,10 @@ export interface EstimateOptions extends QueryBounds {
   readonly bytesOf?: ((topic: string) => number | null) | undefined
 }
 
-/** Estimates how much a statement will read, without reading records. Throws for a statement that cannot be run, as `runQuery` does. */
+/**
+ * Estimates how much a statement will read, without reading records. Throws for a statement that cannot be run, as
+ * `runQuery` does.
+ */
 export async function estimateQuery(
   client: Client,
   sql: string,

@@ -25,7 +25,10 @@ export interface FollowOptions {
   readonly onNote?: ((note: ResultNote) => void) | undefined
 }
 
-/** Applies a statement to the records of a topic as they arrive, until `signal` is aborted. The statement must evaluate each record independently. */
+/**
+ * Applies a statement to the records of a topic as they arrive, until `signal` is aborted. The statement must evaluate
+ * each record independently.
+ */
 export async function followQuery(client: Client, sql: string, options: FollowOptions): Promise<void> {
   const { signal, decode, onRows } = options
   try {

@@ -23,7 +23,10 @@ export interface ScanStats {
   /** The timestamps of the oldest and newest record read, or null if none was read. */
   readonly firstMs: number | null
   readonly lastMs: number | null
-  /** How many records could not be decoded, and why the first one could not. Only counted if the statement uses keys or values. */
+  /**
+   * How many records could not be decoded, and why the first one could not. Only counted if the statement uses keys or
+   * values.
+   */
   readonly undecoded: number
   readonly firstError: string | null
 }

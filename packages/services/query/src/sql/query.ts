@@ -106,7 +106,10 @@ export interface ResultLimits {
   readonly maxResultBytes?: number | undefined
 }
 
-/** Reads the topics of a statement and returns its first rows. Rejects with `MillraceError`, whose `fix` says what to do. */
+/**
+ * Reads the topics of a statement and returns its first rows. Rejects with `MillraceError`, whose `fix` says what to
+ * do.
+ */
 export function runQuery(
   client: Client,
   sql: string,

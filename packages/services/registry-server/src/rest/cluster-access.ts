@@ -20,7 +20,9 @@ export class ClusterAccess implements RegistryAccess {
     this.authorizer = authorizer
   }
 
-  /** Resolves when the ACLs are known. Rejects if the connection has no `sasl`, or the registry may not read the ACLs. */
+  /**
+   * Resolves when the ACLs are known. Rejects if the connection has no `sasl`, or the registry may not read the ACLs.
+   */
   static async open({ claim, ...deps }: ClusterAccessOptions, connection: ConnectionOptions): Promise<ClusterAccess> {
     const authenticator = new ClusterAuthenticator({
       connection: { ...connection, clientId: 'schema-registry-logins' },

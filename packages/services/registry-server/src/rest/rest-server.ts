@@ -85,7 +85,10 @@ export function addRoutes(server: FastifyInstance, requests: Requests, info: Sho
   addSettingRoutes(server, requests)
 }
 
-/** Clients other than browsers may use any host name. From browsers, cross-origin requests and DNS rebinding are rejected. */
+/**
+ * Clients other than browsers may use any host name. From browsers, cross-origin requests and DNS rebinding are
+ * rejected.
+ */
 function checkOrigins(server: FastifyInstance): void {
   const names = { own: [hostname()], domains: localDomains(), further: [], origin: '', advice: ADVICE }
   server.addHook('onRequest', async ({ headers }) => {

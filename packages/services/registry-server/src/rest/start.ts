@@ -34,7 +34,9 @@ export interface RegistryOptions {
   readonly serve?: Serve
 }
 
-/** Accepts connections for an HTTP server. The `certificateSubject` of a socket, if it has one, identifies the client. */
+/**
+ * Accepts connections for an HTTP server. The `certificateSubject` of a socket, if it has one, identifies the client.
+ */
 export type Serve = (server: Server, at: { readonly host: string; readonly port: number }) => Promise<Served>
 
 export interface Served {

@@ -92,7 +92,10 @@ class TopicLog implements RegistryLog {
     })
   }
 
-  /** Resolves when the topic has been read. If the cluster does not respond in time, the log keeps retrying. Rejects if the topic can't be used. */
+  /**
+   * Resolves when the topic has been read. If the cluster does not respond in time, the log keeps retrying. Rejects if
+   * the topic can't be used.
+   */
   async open(): Promise<void> {
     try {
       await this.withTimeout(async (signal) => {
@@ -112,7 +115,8 @@ class TopicLog implements RegistryLog {
 
   write<T>(decide: () => Decision<T>): Promise<T> {
     return this.withTimeout(async (signal) => {
-      // Most clients register schemas that already exist. A request that changes nothing needs no transaction, which would fence those of other instances.
+      // Most clients register schemas that already exist. A request that changes nothing needs no transaction, which
+      // would fence those of other instances.
       await this.reader.readToEnd(signal)
       const { records, answer } = decide()
       return records.length === 0 ? answer : this.writer.write(decide, signal)

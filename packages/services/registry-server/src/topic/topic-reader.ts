@@ -51,7 +51,9 @@ const REFETCH_MS = 1_000
 /** After this timeout the request is retried, because its broker may have died. */
 const REQUEST_TIMEOUT_MS = 3_000
 
-/** How many records are applied before yielding. A node that opens a large registry must keep responding to its cluster. */
+/**
+ * How many records are applied before yielding. A node that opens a large registry must keep responding to its cluster.
+ */
 const MAX_POLL_RECORDS = 500
 
 /** Follows the schemas topic while the registry runs, and passes committed records to the listener. */

@@ -14,7 +14,9 @@ const PARTITIONS: Readonly<Record<string, number>> = {
 }
 const MAX_REPLICAS = 3
 
-/** The names of topics, groups and transactional ids in the cluster. They begin with a prefix, which the history omits. */
+/**
+ * The names of topics, groups and transactional ids in the cluster. They begin with a prefix, which the history omits.
+ */
 export class Names {
   readonly prefix: string
 

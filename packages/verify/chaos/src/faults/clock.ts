@@ -4,8 +4,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 
 /**
- * Preloaded into the node: shifts `Date` by the milliseconds in a file, which it reads at most every 200 ms. Monotonic time does not change.
- * The source of this function is written to a file, so it must be self-contained.
+ * Preloaded into the node: shifts `Date` by the milliseconds in a file, which it reads at most every 200 ms. Monotonic
+ * time does not change. The source of this function is written to a file, so it must be self-contained.
  */
 function shiftDates(file: string): void {
   const { readFileSync } = process.getBuiltinModule('node:fs')

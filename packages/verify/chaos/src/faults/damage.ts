@@ -7,7 +7,10 @@ interface Random {
 
 const CHUNK = 4_096
 
-/** The kinds of files that may be corrupted. The kind is chosen first, because a node has many more segments than other files. */
+/**
+ * The kinds of files that may be corrupted. The kind is chosen first, because a node has many more segments than other
+ * files.
+ */
 const KINDS: readonly RegExp[] = [
   /^(?!__cluster_metadata).*\.log$/,
   /\.(?:index|timeindex|txnindex)$/,

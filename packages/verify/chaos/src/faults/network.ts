@@ -34,7 +34,10 @@ while True:
     while packets and packets[0][0] <= time.monotonic(): os.write(tun, packets.popleft()[1])
 `
 
-/** The command that runs a program in a namespace. Unlike `ip netns exec` it leaves the mounts alone, so that disks can be unmounted. */
+/**
+ * The command that runs a program in a namespace. Unlike `ip netns exec` it leaves the mounts alone, so that disks can
+ * be unmounted.
+ */
 function enter(namespace: string): readonly string[] {
   return ['nsenter', `--net=${NAMESPACES}/${namespace}`]
 }

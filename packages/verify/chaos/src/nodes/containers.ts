@@ -177,7 +177,10 @@ function isHere(pid: number, container: string): boolean {
   }
 }
 
-/** Replaces the firewall rules in the network of each node. Packets are dropped where they arrive, so that one direction of a link can fail alone. */
+/**
+ * Replaces the firewall rules in the network of each node. Packets are dropped where they arrive, so that one direction
+ * of a link can fail alone.
+ */
 async function setLinks(
   owners: readonly NetworkOwner[],
   { cut = [], delayMs = 0, loss = 0 }: LinkState,

@@ -16,7 +16,10 @@ function onSignal(signal: NodeJS.Signals): void {
   process.kill(process.pid, signal)
 }
 
-/** Calls `remove` when this process exits or is terminated by a signal. `remove` must be synchronous. Returns a function that unregisters it. */
+/**
+ * Calls `remove` when this process exits or is terminated by a signal. `remove` must be synchronous. Returns a function
+ * that unregisters it.
+ */
 export function onExit(remove: () => void): () => void {
   if (open.size === 0) {
     process.on('exit', removeAll)

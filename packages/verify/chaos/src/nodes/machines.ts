@@ -30,7 +30,10 @@ export interface Machines {
   /** The unsupported faults, with the reason. */
   readonly impossible: Partial<Record<FaultKind, string>>
   links(state: LinkState): Promise<void>
-  /** Kills all processes and removes everything except the directory. Synchronous, because it also runs while this process exits. */
+  /**
+   * Kills all processes and removes everything except the directory. Synchronous, because it also runs while this
+   * process exits.
+   */
   remove(): void
 }
 

@@ -68,7 +68,9 @@ function findNearby(history: readonly Operation[], violations: ChaosReport['viol
   return near
 }
 
-/** Selects the conflicting operations, then those on the same partition, then the nearest in time. Sorted by start time. */
+/**
+ * Selects the conflicting operations, then those on the same partition, then the nearest in time. Sorted by start time.
+ */
 function nearest(near: readonly Operation[], own: readonly Operation[], max: number): readonly Operation[] {
   const times = own.flatMap(operationTimes)
   const partitions = new Set(own.map(logName))

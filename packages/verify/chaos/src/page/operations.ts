@@ -4,8 +4,8 @@ import type { PageData } from './page-data.ts'
 import type { Timeline } from './timeline.ts'
 
 /**
- * The table of operations in the browser, with its filters and the buttons of the violations. The page embeds the source of this class, so it must be
- * self-contained.
+ * The table of operations in the browser, with its filters and the buttons of the violations. The page embeds the
+ * source of this class, so it must be self-contained.
  */
 export class Operations {
   private readonly document: PageDocument

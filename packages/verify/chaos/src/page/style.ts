@@ -1,4 +1,7 @@
-/** The style sheet of the page, for light mode, dark mode and print. The classes of the timeline are set by `timeline.ts`. */
+/**
+ * The style sheet of the page, for light mode, dark mode and print. The classes of the timeline are set by
+ * `timeline.ts`.
+ */
 export const STYLE = `
 :root {
   color-scheme: light dark;

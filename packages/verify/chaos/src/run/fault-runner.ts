@@ -12,7 +12,10 @@ export interface FaultRunnerDeps {
   readonly progress: () => number
   /** Resolves when all replicas are in sync, or when the signal is aborted. */
   readonly inSync: (signal: AbortSignal) => Promise<unknown>
-  /** Called when a fault could not be injected or healed as planned, for example because a node did not start among other faults. */
+  /**
+   * Called when a fault could not be injected or healed as planned, for example because a node did not start among
+   * other faults.
+   */
   readonly onProblem: (message: string) => void
   /** Aborted when the faults have to end. */
   readonly signal: AbortSignal

@@ -33,7 +33,10 @@ export class Health implements AsyncDisposable {
     this.prefix = prefix
   }
 
-  /** Resolves with null when all brokers run and all replicas are in sync. If the signal is aborted first, it resolves with the problem. */
+  /**
+   * Resolves with null when all brokers run and all replicas are in sync. If the signal is aborted first, it resolves
+   * with the problem.
+   */
   async waitUntilHealthy(signal: AbortSignal): Promise<string | null> {
     for (let sinceMs: number | null = null; ;) {
       const missing = await this.missing().catch((error: Error) => error.message)

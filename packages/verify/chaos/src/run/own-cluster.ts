@@ -19,7 +19,8 @@ export interface OwnClusterOptions {
 }
 
 /**
- * An existing cluster, which is left running. Without `containers` its operator injects the faults. Rejects with `MillraceError` if a container is not running.
+ * An existing cluster, which is left running. Without `containers` its operator injects the faults. Rejects with
+ * `MillraceError` if a container is not running.
  */
 export async function ownCluster({
   bootstrap,

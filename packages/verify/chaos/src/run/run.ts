@@ -20,7 +20,10 @@ export interface ChaosOptions {
   readonly kinds?: readonly FaultKind[]
   /** An explicit fault schedule, to use instead of the seeded schedule. */
   readonly mixes?: Iterable<Mix>
-  /** Ends the faults when the clients have seen a violation. Only for short runs: it checks the whole history repeatedly. */
+  /**
+   * Ends the faults when the clients have seen a violation. Only for short runs: it checks the whole history
+   * repeatedly.
+   */
   readonly untilViolation?: boolean
   readonly clients?: Pick<WorkloadOptions, 'prefix' | 'deletesAll' | 'onClientError'>
   /** The version of Millrace, for the report. */
@@ -45,14 +48,17 @@ const START_MS = 120_000
 /** After all faults are healed, the cluster must recover, and everything must be read, within this time. */
 const RECOVERY_MS = 60_000
 const RECOVERED = `${RECOVERY_MS / 1_000} s after all faults were healed`
-/** The minimum time for the final read, even if the cluster did not recover in time, so that the report shows what is lost. */
+/**
+ * The minimum time for the final read, even if the cluster did not recover in time, so that the report shows what is
+ * lost.
+ */
 const MIN_READ_MS = 20_000
 /** Faults begin when the clients have completed this many operations. */
 const FIRST_OPERATIONS = 100
 
 /**
- * Runs clients against a cluster while it injects faults, then heals all faults, reads everything and checks it. Rejects with `MillraceError` if the cluster does
- * not start, and with the client's error if an ACL is missing.
+ * Runs clients against a cluster while it injects faults, then heals all faults, reads everything and checks it.
+ * Rejects with `MillraceError` if the cluster does not start, and with the client's error if an ACL is missing.
  */
 export async function runChaos(options: ChaosOptions): Promise<ChaosReport> {
   const run = new ChaosRun(options)

@@ -44,7 +44,10 @@ interface Outage {
   readonly affects: (incarnation: Incarnation) => boolean
 }
 
-/** One bucket that all processes share. A request that was sent takes effect even if it is cancelled, or its process dies. */
+/**
+ * One bucket that all processes share. A request that was sent takes effect even if it is cancelled, or its process
+ * dies.
+ */
 export class SimBucket {
   faults: BucketFaults = FAULTLESS_BUCKET
   readonly objects = new Map<string, Uint8Array>()

@@ -30,7 +30,10 @@ type NameChange =
   | { readonly kind: 'unlink'; readonly at: EntryLocation }
   | { readonly kind: 'rename'; readonly from: EntryLocation; readonly at: EntryLocation; readonly entry: Entry }
 
-/** The directories and file names of a disk. A power cut undoes a random part of the changes whose directory was not synced. */
+/**
+ * The directories and file names of a disk. A power cut undoes a random part of the changes whose directory was not
+ * synced.
+ */
 export class FileTree {
   readonly root = new Directory()
   private pending: NameChange[] = []

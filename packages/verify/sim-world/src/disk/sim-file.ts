@@ -172,7 +172,8 @@ export class SimFile implements File {
       this.allocate(at + bytes.length)
     } catch (error) {
       this.writeSome(at, bytes, machine.backgroundRandom)
-      // A full disk loses no pages; after any other failure earlier pages may be lost, so the file accepts no more writes.
+      // A full disk loses no pages; after any other failure earlier pages may be lost, so the file accepts no more
+      // writes.
       if ((error as IoError).code !== 'ENOSPC') this.poison ??= error as IoError
       throw error
     }

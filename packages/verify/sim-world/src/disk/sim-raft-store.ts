@@ -81,8 +81,8 @@ export class SimRaftStores implements RaftStoreFactory {
 }
 
 /**
- * A Raft store that is open in one process. As in production, all pending changes are written as one atomic batch, and after a failed batch the store
- * accepts no more changes. On a full disk the batch is retried.
+ * A Raft store that is open in one process. As in production, all pending changes are written as one atomic batch, and
+ * after a failed batch the store accepts no more changes. On a full disk the batch is retried.
  */
 class SimRaftStore implements RaftStore {
   private readonly machine: Machine

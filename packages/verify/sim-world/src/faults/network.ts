@@ -86,7 +86,10 @@ export class Link {
     if (this.from !== this.to) this.cutSinceUs ??= this.schedule.nowUs
   }
 
-  /** Heals the partition. Returns false if there was none. Lost packets are retransmitted after a delay that grows with its duration, like TCP's backoff. */
+  /**
+   * Heals the partition. Returns false if there was none. Lost packets are retransmitted after a delay that grows with
+   * its duration, like TCP's backoff.
+   */
   heal(): boolean {
     const { cutSinceUs } = this
     if (cutSinceUs === null) return false

@@ -2,7 +2,9 @@ import type { Incarnation } from '../interfaces.ts'
 import type { Connection, ConnectionEnd } from './connection.ts'
 import type { Pipe } from './pipe.ts'
 
-/** What a port accepts: streams between nodes, or TCP connections of clients. Connections of the other kind are refused. */
+/**
+ * What a port accepts: streams between nodes, or TCP connections of clients. Connections of the other kind are refused.
+ */
 export type Kind = 'peer' | 'bytes'
 
 /** An open port. */

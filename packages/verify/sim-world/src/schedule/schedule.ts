@@ -128,7 +128,10 @@ export class SimSchedule implements Schedule, IncarnationOwner {
     })
   }
 
-  /** Runs the next event that is due by `untilUs`, and the callbacks at the end of its turn. Returns false if there is none. */
+  /**
+   * Runs the next event that is due by `untilUs`, and the callbacks at the end of its turn. Returns false if there is
+   * none.
+   */
   step(untilUs = Number.POSITIVE_INFINITY): boolean {
     for (;;) {
       const event = this.queue.peek()

@@ -45,7 +45,10 @@ function optionsForSeed(seed: number): { flushMode: 'fsync' | 'pagecache'; uncle
   return { flushMode: seed % 2 === 0 ? 'fsync' : 'pagecache', unclean: seed % 5 === 0 }
 }
 
-/** `npm run sim -- --cores`: runs each seed with each state machine, and prints the results. Returns true if no invariant was violated. */
+/**
+ * `npm run sim -- --cores`: runs each seed with each state machine, and prints the results. Returns true if no
+ * invariant was violated.
+ */
 export function runCores(options: CoresOptions, say: (line: string) => void = print, cores = CORES): boolean {
   const next = seedSequence(options)
   if (!options.json) say(`Raft and replication state machines, first seed ${next.first}, Node ${process.version}`)

@@ -263,7 +263,10 @@ export class ClusterInvariants implements Invariants {
     return watch
   }
 
-  /** Handles replicas that the broker does not serve any more: they were quarantined, their directory is offline, or the replica was replaced. */
+  /**
+   * Handles replicas that the broker does not serve any more: they were quarantined, their directory is offline, or the
+   * replica was replaced.
+   */
   private detach(watch: NodeWatch): void {
     for (const [replica, known] of watch.replicas) {
       if (known.pass === watch.pass) continue

@@ -40,8 +40,8 @@ export interface PartitionObserver {
 }
 
 /**
- * The invariants of a cluster. They are checked after every event of a node, and throw `Violation`. Call the functions in this order for each process:
- * `nodeSpawned`, `nodeStarted`, any number of `nodeRan`, `nodeEnded`.
+ * The invariants of a cluster. They are checked after every event of a node, and throw `Violation`. Call the functions
+ * in this order for each process: `nodeSpawned`, `nodeStarted`, any number of `nodeRan`, `nodeEnded`.
  */
 export interface Invariants {
   /** Additional checks. Set this before the first node starts. */

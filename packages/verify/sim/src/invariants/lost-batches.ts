@@ -34,7 +34,10 @@ export function lostToCrash({ mirror, name }: ReplicaWatch, before: BatchList, a
   )
 }
 
-/** Whether a new leader whose log ends at `end` lacks the committed batch `at`. A damaged batch in the middle is not lost, because other replicas still have it. */
+/**
+ * Whether a new leader whose log ends at `end` lacks the committed batch `at`. A damaged batch in the middle is not
+ * lost, because other replicas still have it.
+ */
 export function isLost(
   { committed, written }: PartitionModel,
   at: number,

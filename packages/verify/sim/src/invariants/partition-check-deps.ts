@@ -77,7 +77,9 @@ export function hasRetention(image: ClusterImage, topic: string): boolean {
   return ['retention.ms', 'retention.bytes'].some((name) => (settings.get(name) ?? '-1') !== '-1')
 }
 
-/** Whether unclean leader elections are enabled for a topic; null if neither the topic nor the cluster default sets it. */
+/**
+ * Whether unclean leader elections are enabled for a topic; null if neither the topic nor the cluster default sets it.
+ */
 export function allowsUncleanElection(image: ClusterImage, topic: string): boolean | null {
   const name = 'unclean.leader.election.enable'
   const set =

@@ -51,7 +51,10 @@ export class PartitionModel {
   private readonly deps: PartitionCheckDeps
   /** Nodes that were removed from the replicas and have not been in sync since. They may have deleted their log. */
   private readonly left = new Set<number>()
-  /** The end of the remote tier at the last unclean election. The records below it stay committed, even if no replica has them. */
+  /**
+   * The end of the remote tier at the last unclean election. The records below it stay committed, even if no replica
+   * has them.
+   */
   private uploadedAtLoss = 0
   private lastComplete: readonly number[] = []
 
@@ -63,7 +66,10 @@ export class PartitionModel {
     this.elected.set(state.leaderEpoch, state.leader)
   }
 
-  /** The offset after the last committed record. It is the highest high watermark of any leader, unless a loss was accepted. */
+  /**
+   * The offset after the last committed record. It is the highest high watermark of any leader, unless a loss was
+   * accepted.
+   */
   end = 0
 
   /** Whether nothing was ever committed. */
@@ -89,7 +95,8 @@ export class PartitionModel {
     // An entry may contain several decisions. Only the state after the last one is visible here.
     const several = now.partitionEpoch > old.partitionEpoch + 1
     const hasRecovered = several && now.leaderRecovery === 'recovered'
-    // The change that completes a reassignment may elect the replica that it adds to the ISR. The code below checks that this replica has everything.
+    // The change that completes a reassignment may elect the replica that it adds to the ISR. The code below checks
+    // that this replica has everything.
     const arrives = isReassigning(old) && !isReassigning(now) && now.leaderRecovery === 'recovered'
     // If the leader's disk is full, one change may both add a replica to the ISR and elect it.
     const handsOver = now.leaderRecovery === 'recovered' && old.leader !== -1 && this.deps.isFull(old, old.leader)
@@ -173,7 +180,10 @@ export class PartitionModel {
     this.deps.counts.batches += this.written.check(watch)
   }
 
-  /** Checks a log that was truncated, reopened by a new process, created in another directory, or replaced. `before` is its former content. */
+  /**
+   * Checks a log that was truncated, reopened by a new process, created in another directory, or replaced. `before` is
+   * its former content.
+   */
   reread(watch: ReplicaWatch, before: BatchList, how: 'cut' | 'opened' | 'elsewhere' | 'anew'): void {
     const { mirror } = watch
     watch.checked = 0
@@ -388,7 +398,10 @@ export class PartitionModel {
     return !isr.includes(id) && !elr.includes(id) && this.mirrors.get(id)?.everWiped === true
   }
 
-  /** StrongIsr: every replica that may be elected cleanly has all committed records of [from, to), on disk if brokers sync. */
+  /**
+   * StrongIsr: every replica that may be elected cleanly has all committed records of [from, to), on disk if brokers
+   * sync.
+   */
   mustHold(id: number, { from, to }: OffsetRange, why: () => string): void {
     const { committed } = this
     if (committed.length === 0 || committed.end <= Math.max(from, this.uploadedAtLoss)) return

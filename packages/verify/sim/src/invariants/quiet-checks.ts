@@ -6,12 +6,16 @@ import { ALL, type PartitionModel } from './partition-model.ts'
 import { describeSnapshot } from './logged-transactions.ts'
 import type { ReplicaWatch } from './replica-watch.ts'
 
-// The entries of a producer snapshot file, in Kafka's format: producer id int64, epoch int16, last sequence int32, last offset int64, and more.
+// The entries of a producer snapshot file, in Kafka's format: producer id int64, epoch int16, last sequence int32, last
+// offset int64, and more.
 const COUNT_AT = 6
 const HEADER_BYTES = 10
 const ENTRY_BYTES = 46
 
-/** Checks that all in-sync replicas are equal, and that their leader epoch caches are correct. Call it when the cluster is idle. */
+/**
+ * Checks that all in-sync replicas are equal, and that their leader epoch caches are correct. Call it when the cluster
+ * is idle.
+ */
 export function checkQuiet(model: PartitionModel, limited: boolean): void {
   for (const id of model.state.isr) model.mustHold(id, ALL, () => `the cluster is idle; ${partitionText(model.state)}`)
   const leader = [...model.watches].find(({ leads }) => leads === model.state.leaderEpoch)

@@ -279,7 +279,8 @@ export class RaftChecks {
     const { store } = watch
     for (let index = store.firstIndex; index <= this.committed.length; index++) {
       const { by, term: wrote, checksum } = this.committed[index - 1] as Committed
-      // A late vote may elect a leader of an old term. It may lack entries of newer terms, and it cannot commit anything.
+      // A late vote may elect a leader of an old term. It may lack entries of newer terms, and it cannot commit
+      // anything.
       if (by >= term) continue
       const held = store.entry(index)
       assertInvariant(
@@ -314,7 +315,10 @@ export class RaftChecks {
     if (this.committed.length > before && view.role === 'leader') this.checkCommitsOwnTerm(watch, view)
   }
 
-  /** Section 5.4.2 of the Raft paper: a leader commits an entry of an earlier term only together with one of its own term. */
+  /**
+   * Section 5.4.2 of the Raft paper: a leader commits an entry of an earlier term only together with one of its own
+   * term.
+   */
   private checkCommitsOwnTerm({ store, name }: RaftWatch, { term, commitIndex, voters }: RaftView): void {
     if (store.term(commitIndex) === term) return
     // Look at what a majority has stored, because the leader's own disk may lag behind.

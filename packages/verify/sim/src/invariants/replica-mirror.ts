@@ -44,8 +44,9 @@ export class ReplicaMirror {
   /** The durable end before the log was reopened. Everything below must still be there. */
   durableBefore = 0
   /**
-   * live: a running broker serves the replica. down: the node does not run, or has not opened the log yet; durable records still count. suspect: the broker
-   * has quarantined the replica. lost: a power cut may have lost acknowledged records, because brokers do not sync.
+   * live: a running broker serves the replica. down: the node does not run, or has not opened the log yet; durable
+   * records still count. suspect: the broker has quarantined the replica. lost: a power cut may have lost acknowledged
+   * records, because brokers do not sync.
    */
   state: 'live' | 'down' | 'suspect' | 'lost' = 'live'
   private readonly files: Files

@@ -34,7 +34,10 @@ export class WrittenBatches {
     return count
   }
 
-  /** A leader epoch has one leader, which writes each offset once. So two logs with the same epoch at an offset must have the same batch there. */
+  /**
+   * A leader epoch has one leader, which writes each offset once. So two logs with the same epoch at an offset must
+   * have the same batch there.
+   */
   private checkSingleWriter(
     watch: ReplicaWatch,
     { base, epoch, crc }: { base: number; epoch: number; crc: number },

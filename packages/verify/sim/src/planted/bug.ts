@@ -18,7 +18,9 @@ export interface PlantedBug {
   readonly with?: string
 }
 
-/** Restricts the search for a rare bug to one scenario, or to those of its plans whose description contains a string. */
+/**
+ * Restricts the search for a rare bug to one scenario, or to those of its plans whose description contains a string.
+ */
 export function rare(where: ScenarioName | readonly [ScenarioName, text: string], bug: PlantedBug): PlantedBug {
   return typeof where === 'string' ? { ...bug, scenario: where } : { ...bug, scenario: where[0], with: where[1] }
 }

@@ -4,7 +4,9 @@ import { errorStack } from './cluster/exits.ts'
 import type { ViolationReport } from './report.ts'
 
 const S = 1_000_000
-/** How long the cluster may take to recover after the faults have ended, and then to accept writes to all partitions. */
+/**
+ * How long the cluster may take to recover after the faults have ended, and then to accept writes to all partitions.
+ */
 const SETTLE_US = 90 * S
 /** How often `waitUntil` checks its condition. */
 export const POLL_INTERVAL_US = 100_000

@@ -28,7 +28,10 @@ export function runSeed(seed: number, scenario?: ScenarioName): Promise<RunRepor
   return runPlan(drawPlan(seed, scenario))
 }
 
-/** Runs a plan: first load and faults, then recovery without faults, then a read of everything. Resolves at the end, or when an invariant is violated. */
+/**
+ * Runs a plan: first load and faults, then recovery without faults, then a read of everything. Resolves at the end, or
+ * when an invariant is violated.
+ */
 export async function runPlan(plan: Plan, options: RunOptions = {}): Promise<RunReport> {
   using _ = overrideLimits(tableValues(plan.limits))
   const simulation = await simulationOf(plan)

@@ -16,13 +16,16 @@ export interface SimulateOptions {
   /** Settings of every node, with Kafka's names. They override those that the seed draws. */
   readonly properties?: Readonly<Record<string, string>>
   /**
-   * Runs on virtual time, from the start of the nodes until after the faults have ended. It can use promises. Real clocks, timers, random numbers and
-   * sockets throw. If it rejects, the error is the violation of the run.
+   * Runs on virtual time, from the start of the nodes until after the faults have ended. It can use promises. Real
+   * clocks, timers, random numbers and sockets throw. If it rejects, the error is the violation of the run.
    */
   readonly workload: (cluster: SimulatedCluster) => Promise<void>
 }
 
-/** Runs a workload on a simulated cluster, and checks all invariants. Resolves at the end. `violation` is null if none was violated. */
+/**
+ * Runs a workload on a simulated cluster, and checks all invariants. Resolves at the end. `violation` is null if none
+ * was violated.
+ */
 export function simulate({
   seed,
   nodes = 3,

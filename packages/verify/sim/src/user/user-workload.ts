@@ -9,7 +9,9 @@ import { drawRates, type WorkloadOptions } from '../workload/shape.ts'
 import { ClientProcess } from '../workload/programs/client-process.ts'
 import { type TopicOptions, UserClient } from './user-client.ts'
 
-/** A process on a machine of its own that uses the real client (`@millrace/client`). Its clocks and timers are virtual. */
+/**
+ * A process on a machine of its own that uses the real client (`@millrace/client`). Its clocks and timers are virtual.
+ */
 export type SimulatedProcess = Pick<
   ClientProcess,
   'name' | 'client' | 'run' | 'sleep' | 'kill' | 'disconnect' | 'after' | 'random' | 'left'
@@ -18,7 +20,10 @@ export type SimulatedProcess = Pick<
 /** The simulated cluster for a user's workload. All times are virtual. Every call is retried until it succeeds. */
 export interface SimulatedCluster {
   createTopic(name: string, options?: Partial<TopicOptions>): Promise<void>
-  /** Sends with acks=all, and resolves with the offset when it is acknowledged. The value may be in the log twice, as with any producer that retries without idempotence. */
+  /**
+   * Sends with acks=all, and resolves with the offset when it is acknowledged. The value may be in the log twice, as
+   * with any producer that retries without idempotence.
+   */
   send(topic: string, partition: number, value: string): Promise<number>
   /** Reads the values of a partition from an offset up to the high watermark. The default offset is 0. */
   read(topic: string, partition: number, from?: number): Promise<string[]>

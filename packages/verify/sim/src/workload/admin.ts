@@ -133,7 +133,10 @@ export class Admin implements Role {
     })
   }
 
-  /** Deletes records up to the high watermark, or up to an offset. The request is rejected if the offset is above the high watermark. */
+  /**
+   * Deletes records up to the high watermark, or up to an offset. The request is rejected if the offset is above the
+   * high watermark.
+   */
   private deleteRecords(topic: PlannedTopic): void {
     const { draw, view } = this.client
     const partitions = view.partitionsOf(topic.name)
@@ -179,7 +182,10 @@ export class Admin implements Role {
     })
   }
 
-  /** Moves a partition to other random brokers, without changing the number of replicas. Sometimes cancels a reassignment instead. */
+  /**
+   * Moves a partition to other random brokers, without changing the number of replicas. Sometimes cancels a
+   * reassignment instead.
+   */
   private reassign(topic: PlannedTopic, connection: WireConnection): void {
     const { draw, view } = this.client
     const partitions = view.partitionsOf(topic.name)

@@ -95,7 +95,9 @@ export class SimClient {
     return this.context.epochMs + Math.floor(this.schedule.nowUs / 1000)
   }
 
-  /** Creates separate connections for requests with long waits, which would block other requests on the same connection. */
+  /**
+   * Creates separate connections for requests with long waits, which would block other requests on the same connection.
+   */
   newConnections(): Connections {
     return this.dial()
   }

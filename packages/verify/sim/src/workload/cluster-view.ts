@@ -28,7 +28,10 @@ export const INTERNAL = '__'
 /** The error codes with which a partition still has a leader. Metadata v0 reports offline replicas as an error. */
 const LED: ReadonlySet<number> = new Set([ErrorCode.NONE, ErrorCode.REPLICA_NOT_AVAILABLE])
 
-/** The cluster metadata of a client. A response with an older leader epoch does not replace what is known about a partition. */
+/**
+ * The cluster metadata of a client. A response with an older leader epoch does not replace what is known about a
+ * partition.
+ */
 export class ClusterView {
   readonly partitions: PartitionView[] = []
   private readonly deps: WireDeps

@@ -63,8 +63,8 @@ export function drawNaming({ draw, context }: SimClient): Pick<ConsumerOptions, 
 }
 
 /**
- * A consumer with manually assigned partitions. It sends one Fetch request to each broker at a time, follows changes of leaders, and looks up a position if
- * it has none or if its position is out of range.
+ * A consumer with manually assigned partitions. It sends one Fetch request to each broker at a time, follows changes of
+ * leaders, and looks up a position if it has none or if its position is out of range.
  */
 export class Consumer implements Role {
   readonly cursors: Cursor[] = []

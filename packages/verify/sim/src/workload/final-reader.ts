@@ -13,8 +13,8 @@ export interface Ends {
 }
 
 /**
- * A new client that reads every partition from its log start up to the high watermark. If the high watermark stays below the last acknowledged record, the
- * client ends after some time, and the checkers report the loss.
+ * A new client that reads every partition from its log start up to the high watermark. If the high watermark stays
+ * below the last acknowledged record, the client ends after some time, and the checkers report the loss.
  */
 export class FinalReader implements Role {
   private readonly client: SimClient

@@ -21,7 +21,10 @@ import type { WireConnection } from './wire.ts'
 
 /** The maximum number of in-flight batches for a partition. Brokers remember the last five batches of a producer. */
 const MAX_IN_FLIGHT = 5
-/** The percentage of producers that request a new id when they must start new sequence numbers. The others request a higher epoch. */
+/**
+ * The percentage of producers that request a new id when they must start new sequence numbers. The others request a
+ * higher epoch.
+ */
 const FRESH_ID_PERCENT = 25
 /**
  * The approximate interval between a partition's first batches. This imitates the burst from a producer that was

@@ -15,7 +15,10 @@ interface LookupOptions {
   readonly fencedPercent: number
 }
 
-/** Looks up the start position of a partition, and checks after a change of leaders whether the log was truncated below the position. */
+/**
+ * Looks up the start position of a partition, and checks after a change of leaders whether the log was truncated below
+ * the position.
+ */
 export class Lookups {
   inFlight = 0
   private readonly client: SimClient
@@ -61,7 +64,10 @@ export class Lookups {
     })
   }
 
-  /** Requests the end offset of the last epoch that was read. If it is below the position, records that were read are lost (KIP-320). */
+  /**
+   * Requests the end offset of the last epoch that was read. If it is below the position, records that were read are
+   * lost (KIP-320).
+   */
   private validatePosition(cursor: Cursor, connection: WireConnection, position: number): void {
     const { topic, partition, epoch } = cursor.view
     const version = connection.version(OffsetForLeaderEpochApi)

@@ -28,8 +28,8 @@ interface Sending extends Batch {
 }
 
 /**
- * A producer without idempotence. It sends batches of unique values. Some producers retry a request that got no response, so that the values may be in the
- * log twice.
+ * A producer without idempotence. It sends batches of unique values. Some producers retry a request that got no
+ * response, so that the values may be in the log twice.
  */
 export class Producer implements Role {
   private readonly client: SimClient

@@ -35,7 +35,10 @@ export interface CompactedView {
 export interface WorkloadOptions {
   /** The bootstrap servers. */
   readonly bootstrap: readonly Address[]
-  /** The number of producers and consumers. There is also an admin client. The hosts are `client-1` to `client-N`, `admin` and `client-final`. */
+  /**
+   * The number of producers and consumers. There is also an admin client. The hosts are `client-1` to `client-N`,
+   * `admin` and `client-final`.
+   */
   readonly clients: number
   readonly topics: readonly TopicSpec[]
   /** The transactional clients. The default is none. */

@@ -59,8 +59,9 @@ const NAMES_TOPICS_UNTIL: ReadonlyMap<number, number> = new Map([
 ])
 
 /**
- * A connection of a Kafka client. It requests the API versions first. Then it can have any number of in-flight requests, to which the broker responds in order. The
- * simulated network neither loses nor changes bytes, so every protocol error is a violation.
+ * A connection of a Kafka client. It requests the API versions first. Then it can have any number of in-flight
+ * requests, to which the broker responds in order. The simulated network neither loses nor changes bytes, so every
+ * protocol error is a violation.
  */
 export class WireConnection implements ByteHandler {
   readonly id: number
@@ -112,8 +113,8 @@ export class WireConnection implements ByteHandler {
   }
 
   /**
-   * Sends a request. `answer` is called once, in a later turn: with the response, or with null if there is none. `moreUs` is added to the request timeout of
-   * the client.
+   * Sends a request. `answer` is called once, in a later turn: with the response, or with null if there is none.
+   * `moreUs` is added to the request timeout of the client.
    */
   // oxlint-disable-next-line max-params -- a request, its response, and how long that may take.
   request<Q, R>(api: Api<Q, R>, version: number, request: Q, answer: (response: R | null) => void, moreUs = 0): void {

@@ -200,7 +200,9 @@ function untilTimeout({ choices, waits, play }: Action): Action {
   return { choices, waits, play: playToEnd }
 }
 
-/** Waits until the markers are written. Until then the system responds to many requests with CONCURRENT_TRANSACTIONS. */
+/**
+ * Waits until the markers are written. Until then the system responds to many requests with CONCURRENT_TRANSACTIONS.
+ */
 async function endOfTransaction(fixture: Fixture, open: readonly string[] = []): Promise<void> {
   for (;;) {
     const state = await stateOf(fixture)

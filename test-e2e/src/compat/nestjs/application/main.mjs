@@ -1,4 +1,5 @@
-// Two NestJS microservices and a client, written for kafkajs. Prints a line of JSON for each observation, and never calls process.exit.
+// Two NestJS microservices and a client, written for kafkajs. Prints a line of JSON for each observation, and never
+// calls process.exit.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Controller, Module, UseFilters } from '@nestjs/common'
 import { NestFactory } from '@nestjs/core'

@@ -1,4 +1,5 @@
-// Runs Apache Kafka's command line tools from the jars in the directory KAFKA_LIBS. Without it, tests that need them are skipped.
+// Runs Apache Kafka's command line tools from the jars in the directory KAFKA_LIBS. Without it, tests that need them
+// are skipped.
 import { type ChildProcessWithoutNullStreams, execFileSync, spawn, spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { once } from 'node:events'
@@ -90,7 +91,10 @@ async function runAlone(name: KafkaTool, args: readonly string[], input: string)
   return { status, out, err }
 }
 
-/** The process of `tool-server.java`, which runs one tool after another. It ends with this process, because its standard input closes. */
+/**
+ * The process of `tool-server.java`, which runs one tool after another. It ends with this process, because its standard
+ * input closes.
+ */
 class ToolServer {
   private readonly child: ChildProcessWithoutNullStreams
   private answer: ((run: ToolRun) => void) | null = null

@@ -42,8 +42,8 @@ export class KafkaJsWriter implements NumberedWriter {
   private goal = Infinity
 
   /**
-   * Without a response, kafkajs retries a request to the same node until its metadata is older than `metadataMaxAgeMs`. The default is suitable
-   * for closed connections, but tests with a paused node need a lower value.
+   * Without a response, kafkajs retries a request to the same node until its metadata is older than `metadataMaxAgeMs`.
+   * The default is suitable for closed connections, but tests with a paused node need a lower value.
    */
   constructor(bootstrap: readonly string[], topic: string, metadataMaxAgeMs = 60_000) {
     this.topic = topic
@@ -148,8 +148,8 @@ export function hasKcat(): boolean {
 }
 
 /**
- * Writes with kcat, where librdkafka does the retries. kcat reports only the number of delivered records, so the acknowledged values are certain
- * only after it has stopped without a failure.
+ * Writes with kcat, where librdkafka does the retries. kcat reports only the number of delivered records, so the
+ * acknowledged values are certain only after it has stopped without a failure.
  */
 export class KcatWriter implements NumberedWriter {
   readonly name = 'kcat'

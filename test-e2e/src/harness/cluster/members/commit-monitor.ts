@@ -45,7 +45,10 @@ export class CommitMonitor {
     return new Map(offsets.map(({ partition, offset }) => [partition, offset]))
   }
 
-  /** Returns reads of records that were committed long before. They show that a consumer did not start at the committed offset. */
+  /**
+   * Returns reads of records that were committed long before. They show that a consumer did not start at the committed
+   * offset.
+   */
   resets(readings: readonly Reading[]): Reading[] {
     return readings.filter(({ partition, offset, atMs }) => {
       const then = this.history.get(partition)?.findLast((seen) => seen.atMs <= atMs - STALE_MS)

@@ -16,8 +16,9 @@ export interface Pace {
 }
 
 /**
- * Uses Millrace's own client, because it is idempotent and a slow partition does not delay others. kafkajs is not suitable: if a partition moves to
- * another broker during a send to several partitions, kafkajs may lose its records and report them as acknowledged.
+ * Uses Millrace's own client, because it is idempotent and a slow partition does not delay others. kafkajs is not
+ * suitable: if a partition moves to another broker during a send to several partitions, kafkajs may lose its records
+ * and report them as acknowledged.
  */
 export class PacedWriter {
   /** The numbers of the acknowledged records. */

@@ -1,4 +1,5 @@
-// The records that a member has read, written to a file before the client can commit them, so that a kill does not lose them.
+// The records that a member has read, written to a file before the client can commit them, so that a kill does not lose
+// them.
 import { closeSync, existsSync, openSync, readSync, writeSync } from 'node:fs'
 
 /** A record that a member has read. Times are wall clock times in milliseconds. */

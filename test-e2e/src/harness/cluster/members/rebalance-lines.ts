@@ -45,7 +45,10 @@ function parseRebalance(line: LogLine): LoggedRebalance {
 
 type ReportedRebalance = Pick<LoggedRebalance, 'generation' | 'members' | 'moved' | 'causes'>
 
-/** Returns the rebalances that the coordinator reports over HTTP but did not log, as descriptions. Normally there are none. */
+/**
+ * Returns the rebalances that the coordinator reports over HTTP but did not log, as descriptions. Normally there are
+ * none.
+ */
 export async function unloggedRebalances(
   cluster: ProcessCluster,
   coordinator: number,

@@ -136,7 +136,9 @@ export class GroupCoordinator implements Groups {
     return () => drop()
   }
 
-  /** Ends the transaction of a producer in a partition of `__consumer_offsets`. Its committed offsets then take effect. */
+  /**
+   * Ends the transaction of a producer in a partition of `__consumer_offsets`. Its committed offsets then take effect.
+   */
   endTransaction(partition: number, marker: TransactionMarker, done: (error: ErrorCode) => void): void {
     const shard = this.runtime.shardAt(partition)
     if (shard === null) done(ErrorCode.NOT_LEADER_OR_FOLLOWER)
@@ -305,7 +307,10 @@ export class GroupCoordinator implements Groups {
   }
 }
 
-/** Applies a round of changes to the delivery state of a share group. `done` gets an error for each topic with a change that failed. */
+/**
+ * Applies a round of changes to the delivery state of a share group. `done` gets an error for each topic with a change
+ * that failed.
+ */
 function applyRound(
   states: ShareStates,
   { groupId, changes }: ShareStateRound,

@@ -39,9 +39,9 @@ export interface ReplayDeps {
 }
 
 /**
- * Replays the log of a partition from its start to its end. Records above the high watermark are included, because a new leader commits them.
- * Records without a key are ignored. A record that cannot be read is counted and skipped: it must not make all groups of the
- * partition unavailable.
+ * Replays the log of a partition from its start to its end. Records above the high watermark are included, because a
+ * new leader commits them. Records without a key are ignored. A record that cannot be read is counted and skipped: it
+ * must not make all groups of the partition unavailable.
  */
 export class LogReplay {
   records = 0

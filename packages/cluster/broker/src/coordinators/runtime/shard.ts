@@ -29,7 +29,10 @@ const BRIEF_LOAD_US = 2_000_000
 
 /** A request to a coordinator, with the callbacks that receive its outcome. */
 export interface ShardRequest<Request, R> extends Requester<R> {
-  /** Whether to wait some seconds while the shard is loading; otherwise the request fails with COORDINATOR_LOAD_IN_PROGRESS. */
+  /**
+   * Whether to wait some seconds while the shard is loading; otherwise the request fails with
+   * COORDINATOR_LOAD_IN_PROGRESS.
+   */
   readonly waitsForLoading?: boolean
   /** Creates the request for the state machine. */
   request(reply: Reply<R>): Request
@@ -121,7 +124,10 @@ export class Shard<Request, Machine extends CoordinatorMachine<Request>> impleme
     return this.phase === 'loading' && this.host.world.clock.monotonicUs() - this.createdUs < BRIEF_LOAD_US
   }
 
-  /** Sends a request about a group or transactional id. Returns a function that drops the request; its outcome is then ignored. */
+  /**
+   * Sends a request about a group or transactional id. Returns a function that drops the request; its outcome is then
+   * ignored.
+   */
   submit<R>(id: string, call: ShardRequest<Request, R>): () => void {
     // Run scheduled calls first. For example, a deleted topic's offsets must be removed before offsets are committed
     // for a new topic of the same name.

@@ -4,8 +4,8 @@ import type { Clock } from '@millrace/base'
 const SLEW = 0.1
 
 /**
- * The clock for session timeouts. It follows the monotonic clock and approaches the wall clock slowly, so a jump of the wall clock never
- * expires a session. It never goes back.
+ * The clock for session timeouts. It follows the monotonic clock and approaches the wall clock slowly, so a jump of the
+ * wall clock never expires a session. It never goes back.
  */
 export class SteadyTime {
   private readonly clock: Clock

@@ -1,6 +1,9 @@
 import { LIMITS, type Timers } from '@millrace/base'
 
-/** Spreads work over many turns of the event loop, so that clients are served in between. All loading shards of a coordinator share one queue. */
+/**
+ * Spreads work over many turns of the event loop, so that clients are served in between. All loading shards of a
+ * coordinator share one queue.
+ */
 export class WorkQueue {
   private readonly timers: Timers
   private queue: (() => number)[] = []

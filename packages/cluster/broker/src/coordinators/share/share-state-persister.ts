@@ -21,7 +21,10 @@ interface Call {
   readonly done: StateCallback<State>
 }
 
-/** Sends the operations of one turn to their coordinators, in order, with one request for each partition of `__share_group_state`. */
+/**
+ * Sends the operations of one turn to their coordinators, in order, with one request for each partition of
+ * `__share_group_state`.
+ */
 export class ShareStatePersister implements ShareStates {
   private readonly timers: Timers
   private readonly requests: Pick<BrokerRequests, 'send'>

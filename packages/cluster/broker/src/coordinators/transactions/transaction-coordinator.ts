@@ -31,7 +31,10 @@ export interface TransactionCoordinatorDeps {
  */
 const COMMIT_TIMEOUT_MS = 25_000
 
-/** The transaction coordinator of this broker: the transactional ids in the partitions of `__transaction_state` that it leads. */
+/**
+ * The transaction coordinator of this broker: the transactional ids in the partitions of `__transaction_state` that it
+ * leads.
+ */
 export class TransactionCoordinator implements Transactions {
   readonly writeMarkers: Transactions['writeMarkers']
   private readonly markers: MarkerWriter

@@ -43,8 +43,9 @@ interface Queue {
 }
 
 /**
- * Writes dead letters with acks=all. Each dead letter partition has its own queue and one batch in flight, so an unavailable one does not delay the
- * others. The queues take turns to fill their batches, which keeps only one batch of original records in memory.
+ * Writes dead letters with acks=all. Each dead letter partition has its own queue and one batch in flight, so an
+ * unavailable one does not delay the others. The queues take turns to fill their batches, which keeps only one batch of
+ * original records in memory.
  */
 export class DeadLetterWriter implements ShareDeadLetters {
   private readonly deps: DeadLetterWriterDeps

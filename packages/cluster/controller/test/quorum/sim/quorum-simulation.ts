@@ -340,7 +340,10 @@ export class QuorumSimulation {
     sent: (node, directoryId, frame) => this.#sent(node, directoryId, frame),
   }
 
-  /** Checks that a message depends only on data on disk, and that a voter still has the committed entries that it acknowledged. */
+  /**
+   * Checks that a message depends only on data on disk, and that a voter still has the committed entries that it
+   * acknowledged.
+   */
   #sent(node: SimNode, directoryId: string, frame: RaftFrame): void {
     if (frame.kind === 'formation' || frame.kind === 'preVote' || frame.kind === 'preVoteReply') return
     const { term, lastIndex } = node.machine.durable

@@ -26,7 +26,9 @@ export interface DeadLetterTarget {
   readonly signal: AbortSignal
 }
 
-/** Writes records that could not be handled to another topic, with their key, value and headers, and the error context. */
+/**
+ * Writes records that could not be handled to another topic, with their key, value and headers, and the error context.
+ */
 export class DeadLetterWriter {
   private readonly target: DeadLetterTarget
   private readonly producer: Producer

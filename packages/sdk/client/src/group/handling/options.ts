@@ -16,8 +16,9 @@ export interface HandlerContext {
    */
   readonly attempt: number
   /**
-   * Aborted when the result will be ignored, because the partition was assigned to another member, a queue has lost the record's lock, or the `close()` timeout has expired. The record is redelivered,
-   * and a handler error is ignored. Pass it to requests and timers.
+   * Aborted when the result will be ignored, because the partition was assigned to another member, a queue has lost the
+   * record's lock, or the `close()` timeout has expired. The record is redelivered, and a handler error is ignored.
+   * Pass it to requests and timers.
    */
   readonly signal: AbortSignal
 }
@@ -27,7 +28,10 @@ export type RecordHandler<K = Uint8Array, V = Uint8Array> = (
   context: HandlerContext,
 ) => unknown
 
-/** Thrown by a handler to indicate that a retry cannot succeed. Any other error whose `retriable` is false has the same effect. */
+/**
+ * Thrown by a handler to indicate that a retry cannot succeed. Any other error whose `retriable` is false has the same
+ * effect.
+ */
 export class NonRetriableError extends Error {
   override readonly name = 'NonRetriableError'
   readonly retriable = false
@@ -63,11 +67,14 @@ export interface RunOptions {
    */
   readonly retry?: RetryOptions
   /**
-   * The dead letter topic for records that failed at the last attempt, or that cannot be decoded. They are treated as handled once they are written there. Without
-   * it the consumer stops with the error.
+   * The dead letter topic for records that failed at the last attempt, or that cannot be decoded. They are treated as
+   * handled once they are written there. Without it the consumer stops with the error.
    */
   readonly deadLetter?: string
-  /** Closes the consumer when it is aborted, so that `run` resolves once the in-progress records are handled and committed. */
+  /**
+   * Closes the consumer when it is aborted, so that `run` resolves once the in-progress records are handled and
+   * committed.
+   */
   readonly signal?: AbortSignal
 }
 
@@ -108,7 +115,10 @@ export const RUN_OPTIONS = objectOf<RunOptions>('an options object', {
   orderBy: optional(oneOf('partition', 'key')),
 })
 
-/** The milliseconds until a failed record is delivered again, or null to stop the consumer with the error. `attempt` is 1 after its first failure. */
+/**
+ * The milliseconds until a failed record is delivered again, or null to stop the consumer with the error. `attempt` is
+ * 1 after its first failure.
+ */
 export type RetryDelay = (error: unknown, attempt: number) => number | null
 
 /** Offsets that have only transaction markers and aborted records. */
@@ -122,9 +132,15 @@ export interface SkippedOffsets extends TopicPartition {
 export interface RunBatchesOptions extends Pick<RunOptions, 'signal'> {
   /** The number of partitions that are handled concurrently. Default 1. */
   readonly concurrency?: number
-  /** With `auto`, the default, a handler that returns has handled its whole batch. With `manual`, records that it has not marked are delivered again. */
+  /**
+   * With `auto`, the default, a handler that returns has handled its whole batch. With `manual`, records that it has
+   * not marked are delivered again.
+   */
   readonly mark?: 'auto' | 'manual'
-  /** Delivers the unmarked records again when the handler fails. Other partitions continue meanwhile. Default: one attempt. */
+  /**
+   * Delivers the unmarked records again when the handler fails. Other partitions continue meanwhile. Default: one
+   * attempt.
+   */
   readonly retry?: Omit<RetryOptions, 'delays'> | RetryDelay
   /**
    * Called when the position advances past offsets without records, which may take it to the end of the partition. The

@@ -18,13 +18,14 @@ export interface PartitionBatch<K = Uint8Array, V = Uint8Array> extends TopicPar
    */
   readonly interruption: 'close' | 'rebalance' | 'seek' | 'pause' | null
   /**
-   * Marks the records up to and including this offset as handled, so that they can be committed. The last record includes the transaction markers
-   * after it. The last call wins, and calls after the handler has ended do nothing. Throws `MillraceError` for an offset outside the batch.
+   * Marks the records up to and including this offset as handled, so that they can be committed. The last record
+   * includes the transaction markers after it. The last call wins, and calls after the handler has ended do nothing.
+   * Throws `MillraceError` for an offset outside the batch.
    */
   readonly markHandled: (offset: number) => void
   /**
-   * Null if the handler may continue at once. Otherwise a promise to await, because the event loop needs a turn for heartbeats and fetches, or the
-   * session may have expired. Call it between records, then check `interruption`.
+   * Null if the handler may continue at once. Otherwise a promise to await, because the event loop needs a turn for
+   * heartbeats and fetches, or the session may have expired. Call it between records, then check `interruption`.
    */
   readonly yieldIfNeeded: () => Promise<void> | null
 }

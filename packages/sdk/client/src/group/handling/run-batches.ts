@@ -24,7 +24,10 @@ export type BatchHandler<K = Uint8Array, V = Uint8Array> = (
   context: HandlerContext,
 ) => unknown
 
-/** Calls a handler with batches, one at a time for each partition, until the consumer stops; see `GroupConsumer.runBatches`. */
+/**
+ * Calls a handler with batches, one at a time for each partition, until the consumer stops; see
+ * `GroupConsumer.runBatches`.
+ */
 export async function runBatches<K, V>(
   { cluster, fetchLoop, decoder, fail, close }: Omit<RunDeps<K, V>, 'group' | 'signal'>,
   { concurrency = 1, mark = 'auto', retry = { attempts: 1 }, onSkipped }: RunBatchesOptions,

@@ -35,10 +35,16 @@ export interface TransactionDeps<K, V> {
 const RETRY = { backoffMs: 50, backoffMaxMs: 1_000 }
 /** A transaction accepts further buffered batches for this long after its start. */
 const JOIN_MS = 100
-/** After an abort, each batch gets its own transaction for this long, so that one that keeps failing does not abort the others. */
+/**
+ * After an abort, each batch gets its own transaction for this long, so that one that keeps failing does not abort the
+ * others.
+ */
 const ISOLATION_MS = 10_000
 
-/** Handles batches in transactions. After a retriable error, or when partitions are revoked, the records since the last commit are redelivered. */
+/**
+ * Handles batches in transactions. After a retriable error, or when partitions are revoked, the records since the last
+ * commit are redelivered.
+ */
 export async function handleInTransactions<K, V, OutK, OutV>(
   { world, loop, progress, signal, closed }: TransactionDeps<K, V>,
   producer: Producer<OutK, OutV>,
@@ -115,8 +121,9 @@ function keepSeek({ owner, queue, isLive }: Cursor): void {
 }
 
 /**
- * Retries until the coordinator reports the outcome of the last transaction. The producer passes it to the consumer, whose records are redelivered if it was
- * aborted. Rejects with `undecided` if the outcome cannot be determined: the consumer or the producer was closed, or the producer was fenced.
+ * Retries until the coordinator reports the outcome of the last transaction. The producer passes it to the consumer,
+ * whose records are redelivered if it was aborted. Rejects with `undecided` if the outcome cannot be determined: the
+ * consumer or the producer was closed, or the producer was fenced.
  */
 async function awaitOutcome<K, V>(
   producer: Producer<K, V>,
@@ -138,7 +145,10 @@ async function awaitOutcome<K, V>(
   throw undecided
 }
 
-/** Whether the error of an aborted transaction stops the run. Most errors may be a mere consequence of losing a partition. */
+/**
+ * Whether the error of an aborted transaction stops the run. Most errors may be a mere consequence of losing a
+ * partition.
+ */
 function stopsRun(error: unknown, calls: readonly Call[]): boolean {
   return isAccessError(error) || isUndecided(error) || (!isTransient(error) && calls.every(({ owner }) => owner.isHeld))
 }

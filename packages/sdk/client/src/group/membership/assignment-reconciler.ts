@@ -28,8 +28,8 @@ export interface ReconcilerDeps {
 }
 
 /**
- * Reconciles the partitions that a member owns with its assignment: it revokes partitions before it starts new ones. A newer
- * assignment that arrives meanwhile replaces the target.
+ * Reconciles the partitions that a member owns with its assignment: it revokes partitions before it starts new ones. A
+ * newer assignment that arrives meanwhile replaces the target.
  */
 export class AssignmentReconciler {
   private readonly deps: ReconcilerDeps
@@ -66,7 +66,8 @@ export class AssignmentReconciler {
    * Removes from the target what has not started yet. A classic member calls this before it rejoins. Otherwise:
    *
    * 1. The member owns partition 0 and is assigned partition 1 instead. It waits for a slow handler of partition 0.
-   * 2. Another rebalance begins. Its JoinGroup lists only partition 0 as owned, so the leader gives partition 1 to another member at once.
+   * 2. Another rebalance begins. Its JoinGroup lists only partition 0 as owned, so the leader gives partition 1 to
+   *    another member at once.
    * 3. The handler ends before the SyncGroup response arrives, and this member starts partition 1, too.
    */
   cancelPendingStarts(): void {

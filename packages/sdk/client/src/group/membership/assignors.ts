@@ -47,8 +47,8 @@ function assignRange(members: readonly AssignorMember[], partitionsOf: Partition
 }
 
 /**
- * Balances the partition counts and moves as few partitions as possible. A partition that another member still owns is not assigned yet: its owner
- * revokes it first, and the group assigns it in the next generation.
+ * Balances the partition counts and moves as few partitions as possible. A partition that another member still owns is
+ * not assigned yet: its owner revokes it first, and the group assigns it in the next generation.
  */
 function assignCooperatively(
   members: readonly AssignorMember[],

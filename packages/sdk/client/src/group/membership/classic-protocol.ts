@@ -53,8 +53,8 @@ export type ClassicSettings = Pick<
 >
 
 /**
- * A member of a classic group, in which a member, the leader, assigns the partitions. With the cooperative assignor a member keeps consuming while
- * the group rebalances, and rejoins after it has revoked partitions (KIP-429):
+ * A member of a classic group, in which a member, the leader, assigns the partitions. With the cooperative assignor a
+ * member keeps consuming while the group rebalances, and rejoins after it has revoked partitions (KIP-429):
  *
  * 1. A owns partitions 0 and 1, and B joins. A's heartbeat returns REBALANCE_IN_PROGRESS, so A sends JoinGroup, too.
  * 2. The leader assigns 0 to A and nothing to B, because A still owns 1.
@@ -74,7 +74,10 @@ export class ClassicProtocolMember implements Membership {
   private rejoinNeeded = true
   /** True from the end of a join until the next rebalance begins. */
   private isStable = false
-  /** Whether the group has ever accepted this member. Until then, an error is probably a misconfiguration, and stops the consumer. */
+  /**
+   * Whether the group has ever accepted this member. Until then, an error is probably a misconfiguration, and stops the
+   * consumer.
+   */
   private hasJoined = false
   /** Why this member rejoins, for the broker logs (KIP-800); null if the group requested it. */
   private reason: string | null = null

@@ -40,7 +40,10 @@ export class ConsumerProtocolMember implements Membership {
   private memberId: string
   private readonly wakeUp: WakeUp
   private epoch = JOIN
-  /** Whether the group has ever accepted this member. Until then, an error is probably a misconfiguration, and stops the consumer. */
+  /**
+   * Whether the group has ever accepted this member. Until then, an error is probably a misconfiguration, and stops the
+   * consumer.
+   */
   private hasJoined = false
   private topics: readonly string[]
   /** The content of the last heartbeat, as a string. */

@@ -16,7 +16,9 @@ export interface AssignorInput {
     /** The protocol metadata from the member's JoinGroup request. */
     readonly metadata: Uint8Array
   }[]
-  /** The partitions of each topic that any member subscribes to. `client.cachedMetadata` has their leaders and replicas. */
+  /**
+   * The partitions of each topic that any member subscribes to. `client.cachedMetadata` has their leaders and replicas.
+   */
   readonly partitions: ReadonlyMap<string, readonly number[]>
 }
 
@@ -26,7 +28,9 @@ export interface AssignorInput {
  */
 export type AssignorResult = ReadonlyMap<string, readonly TopicPartition[] | Uint8Array>
 
-/** A partition assignor for classic groups. It is eager: all members release all their partitions before it is called. */
+/**
+ * A partition assignor for classic groups. It is eager: all members release all their partitions before it is called.
+ */
 export interface Assignor {
   /** The assignor's protocol name. The group chooses an assignor that all its members support. */
   readonly name: string

@@ -29,7 +29,10 @@ export interface WatchedMember {
 export class HeartbeatWatch {
   private readonly member: WatchedMember
   private readonly timers: readonly ClientTimer[]
-  /** The send time of the last request that the coordinator responded to. Null before the first one, and after the member has given up. */
+  /**
+   * The send time of the last request that the coordinator responded to. Null before the first one, and after the
+   * member has given up.
+   */
   private confirmedMs: number | null = null
   private open = 0
 

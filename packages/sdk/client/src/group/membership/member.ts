@@ -65,7 +65,9 @@ export class Member {
     return this.reconciler.owned
   }
 
-  /** Null while the session is known to be valid, otherwise a promise that resolves when the coordinator has responded. */
+  /**
+   * Null while the session is known to be valid, otherwise a promise that resolves when the coordinator has responded.
+   */
   awaitConfirmation(wallMs: number): Promise<void> | null {
     return this.session === null ? null : this.session.awaitConfirmation(wallMs)
   }

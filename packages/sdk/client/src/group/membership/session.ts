@@ -3,14 +3,16 @@ import type { ClientTimer, ClientWorld } from '../../world.ts'
 const CHECK_INTERVAL_MS = 500
 
 /**
- * The period in which a member is certain to own its partitions. After it, the group may have reassigned them: this process was paused, or it cannot reach
- * the coordinator. It uses the wall clock, because monotonic clocks stop while the machine is suspended.
+ * The period in which a member is certain to own its partitions. After it, the group may have reassigned them: this
+ * process was paused, or it cannot reach the coordinator. It uses the wall clock, because monotonic clocks stop while
+ * the machine is suspended.
  *
  * It counts from the time at which a heartbeat was sent, not from the response. With a session timeout of 45 s:
  *
  * 1. The member sends a heartbeat, and its process is paused for 60 s. The successful response waits in the socket.
  * 2. The coordinator removes the member, and another one takes over its partitions.
- * 3. The process resumes and reads the response. If that renewed the session, both members would handle the same records.
+ * 3. The process resumes and reads the response. If that renewed the session, both members would handle the same
+ *    records.
  */
 export class Session {
   private readonly world: Pick<ClientWorld, 'wallMs' | 'every'>
@@ -25,7 +27,10 @@ export class Session {
   private current: PromiseWithResolvers<void> | null = null
   private isClosed = false
 
-  /** `onClosedUnconfirmed` is called if the signal is aborted while the session is unconfirmed, before `awaitConfirmation` resolves. */
+  /**
+   * `onClosedUnconfirmed` is called if the signal is aborted while the session is unconfirmed, before
+   * `awaitConfirmation` resolves.
+   */
   constructor(signal: AbortSignal, world: Pick<ClientWorld, 'wallMs' | 'every'>, onClosedUnconfirmed: () => void) {
     this.world = world
     this.checkTimer = world.every(CHECK_INTERVAL_MS, () => this.now()).unref()
@@ -39,7 +44,9 @@ export class Session {
     else signal.addEventListener('abort', close, { once: true })
   }
 
-  /** Null while the session is known to be valid, otherwise a promise that resolves when the coordinator has responded. */
+  /**
+   * Null while the session is known to be valid, otherwise a promise that resolves when the coordinator has responded.
+   */
   awaitConfirmation(wallMs: number): Promise<void> | null {
     if (this.isClosed || (this.current === null && wallMs - this.confirmedMs <= this.lengthMs)) return null
     this.current ??= Promise.withResolvers()

@@ -5,7 +5,10 @@ import { withRetries } from '../../retry.ts'
 import { AuthorizationError } from '../../security/authorization-error.ts'
 import { sleep } from '../../world.ts'
 
-/** The interval of topic discovery. It is short, because users wait for the first records of a topic that they have just created. */
+/**
+ * The interval of topic discovery. It is short, because users wait for the first records of a topic that they have just
+ * created.
+ */
 const CHECK_INTERVAL_MS = 2_000
 /**
  * The discovery interval is at least this multiple of a listing's duration, so large clusters are listed less often.
@@ -55,7 +58,10 @@ export class SubscribedTopics {
     return [...new Set([...names, ...this.matching.keys()])].toSorted()
   }
 
-  /** Rejects with `AuthorizationError` if a named topic is denied: a classic group would assign no partitions of it, and report no error. */
+  /**
+   * Rejects with `AuthorizationError` if a named topic is denied: a classic group would assign no partitions of it, and
+   * report no error.
+   */
   async checkAccess(group: string, signal: AbortSignal): Promise<void> {
     const names = this.given.filter((topic) => typeof topic === 'string')
     if (names.length === 0) return

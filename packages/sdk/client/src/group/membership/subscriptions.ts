@@ -6,7 +6,10 @@ import { decodeSubscription, type Subscription } from './subscription-messages.t
 /** The substitute for a subscription that cannot be decoded. */
 const NOTHING: Subscription = { topics: [], owned: [], generation: -1 }
 
-/** Decodes the subscriptions of a classic group's members. A member with an invalid one gets nothing, and does not block the others. */
+/**
+ * Decodes the subscriptions of a classic group's members. A member with an invalid one gets nothing, and does not block
+ * the others.
+ */
 export class Subscriptions {
   private readonly world: Pick<ClientWorld, 'warn'>
   private readonly group: string

@@ -30,7 +30,9 @@ export class GroupStart {
   private readonly settings: Pick<GroupSettings, 'from' | 'topics' | 'commitStart'>
   /** The topics as they were when this member started, by name. A missing topic was created later. */
   private readonly initialTopics = new Map<string, InitialTopic>()
-  /** When this member and the group began, in milliseconds since the Unix epoch. Recorded only if topics can be added. */
+  /**
+   * When this member and the group began, in milliseconds since the Unix epoch. Recorded only if topics can be added.
+   */
   private since = { member: Number.POSITIVE_INFINITY, group: Number.POSITIVE_INFINITY }
   /**
    * A checksum of the subscribed names and patterns. The group's start time applies only to this subscription, so an

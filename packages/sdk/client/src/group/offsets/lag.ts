@@ -18,7 +18,10 @@ export function knownLag(owners: readonly OwnedPartition[]): readonly ConsumerLa
     })
 }
 
-/** Keeps `knownLag` current for partitions that are paused, stuck or short of memory, until the signal is aborted. Never rejects. */
+/**
+ * Keeps `knownLag` current for partitions that are paused, stuck or short of memory, until the signal is aborted. Never
+ * rejects.
+ */
 export async function followLag(
   cluster: Cluster,
   owners: () => readonly OwnedPartition[],

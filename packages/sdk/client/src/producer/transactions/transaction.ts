@@ -11,7 +11,10 @@ const { objectOf } = argument
 
 /** The interface between a group consumer and a transaction that commits its offsets. */
 export interface GroupProgress {
-  /** The offsets after the records that were handled since the last transaction. Throws if the group has assigned their partitions to another member. */
+  /**
+   * The offsets after the records that were handled since the last transaction. Throws if the group has assigned their
+   * partitions to another member.
+   */
   offsets(): TransactionOffsets
   /** Called when the transaction has committed the offsets. */
   committed(): void
@@ -40,15 +43,19 @@ const groupOffsets = objectOf<{ readonly group: string; readonly offsets: readon
 export interface Transaction<K = Data, V = Data> {
   /** Aborted as soon as the transaction cannot be committed any more, for example because a record failed. */
   readonly signal: AbortSignal
-  /** Like `producer.send`. The commit waits for the record, so awaiting it is optional. If the record fails, the transaction is aborted. */
+  /**
+   * Like `producer.send`. The commit waits for the record, so awaiting it is optional. If the record fails, the
+   * transaction is aborted.
+   */
   send(record: ProducerRecord<K, V>, options?: SendOptions): Promise<SentRecord>
   /** Like `producer.sendAll`, in the transaction. */
   sendAll(records: readonly ProducerRecord<K, V>[], options?: SendOptions): Promise<readonly SentRecord[]>
   /** Like `producer.cancel`, in the transaction. */
   cancel(cancellation: Cancellation, options?: SendOptions): Promise<void>
   /**
-   * Commits what a group consumer has handled, including the record or batch that its loop is handling now. If the transaction is aborted, the consumer
-   * redelivers all of them. The consumer needs `commit: 'manual'`. For offsets that the application keeps itself there is `{ group, offsets }`.
+   * Commits what a group consumer has handled, including the record or batch that its loop is handling now. If the
+   * transaction is aborted, the consumer redelivers all of them. The consumer needs `commit: 'manual'`. For offsets
+   * that the application keeps itself there is `{ group, offsets }`.
    */
   commitOffsets(from: OffsetSource): void
 }

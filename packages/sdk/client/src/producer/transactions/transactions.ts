@@ -14,7 +14,9 @@ const { objectOf, optional, integerAtLeast } = argument
 export interface TransactionOptions {
   /** Aborts the transaction, unless its commit has begun. */
   readonly signal?: AbortSignal
-  /** How many times the function is retried if the transaction was aborted because of a `retriable` error. Default 0. */
+  /**
+   * How many times the function is retried if the transaction was aborted because of a `retriable` error. Default 0.
+   */
   readonly retries?: number
 }
 

@@ -18,7 +18,10 @@ import {
 } from './application.ts'
 
 const SESSION_MS = 6_000
-/** Broker settings. Sessions and locks are short, because a member that misses its close deadline does not leave its group. */
+/**
+ * Broker settings. Sessions and locks are short, because a member that misses its close deadline does not leave its
+ * group.
+ */
 export const PROGRAM_PROPERTIES = {
   ...QUICK_COORDINATORS,
   'group.initial.rebalance.delay.ms': '0',

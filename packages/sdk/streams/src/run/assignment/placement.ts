@@ -62,8 +62,8 @@ export function costOfMove(
 }
 
 /**
- * Assigns the standby replicas. It is deterministic, so the workers need no coordination. A standby stays where it is, unless
- * its worker has more than its share: that is how a new worker gets standbys, and then the tasks.
+ * Assigns the standby replicas. It is deterministic, so the workers need no coordination. A standby stays where it is,
+ * unless its worker has more than its share: that is how a new worker gets standbys, and then the tasks.
  */
 export function assignStandbys(
   tasks: readonly string[],

@@ -81,8 +81,8 @@ export interface Batching {
 }
 
 /**
- * Each task has its own transactional ID. So a zombie worker is fenced as soon as another one starts the task, and a task
- * that fails does not abort the transactions of others.
+ * Each task has its own transactional ID. So a zombie worker is fenced as soon as another one starts the task, and a
+ * task that fails does not abort the transactions of others.
  */
 export class ExactlyOnce implements Outputs {
   private readonly group: string
@@ -162,8 +162,10 @@ export class AtLeastOnce implements Outputs {
   /**
    * Results are acknowledged before the changes are sent, and those before the offsets. If they were sent together:
    *
-   * 1. A window closes. The change that marks it as closed reaches the changelog, and the worker crashes before the result is written.
-   * 2. The next owner restores that mark and processes the records again. They are late now, so the result is never emitted.
+   * 1. A window closes. The change that marks it as closed reaches the changelog, and the worker crashes before the
+   *    result is written.
+   * 2. The next owner restores that mark and processes the records again. They are late now, so the result is never
+   *    emitted.
    */
   async commit({ records, changes, offsets, check }: Commit): Promise<readonly SentRecord[]> {
     let sent: readonly SentRecord[] = []

@@ -18,7 +18,10 @@ import type { World } from '../world.ts'
 
 /** The producer's default batch size. */
 const BATCH_BYTES = 900_000
-/** Limits inferred from rejections expire with the first commit after this time, because the topic may accept more by then. */
+/**
+ * Limits inferred from rejections expire with the first commit after this time, because the topic may accept more by
+ * then.
+ */
 const LEARNED_MS = 60_000
 /** How long a record may be in flight to the broker. */
 const TRANSIT_MARGIN_MS = 60_000

@@ -18,7 +18,10 @@ export interface InputWatchDeps extends OutageWatchDeps {
   readonly changed: (change: 'grown' | 'restored') => Promise<void>
 }
 
-/** Detects that partitions were added to the inputs of a running application, or that its cluster was restored from a backup. */
+/**
+ * Detects that partitions were added to the inputs of a running application, or that its cluster was restored from a
+ * backup.
+ */
 export class InputWatch {
   /** Whether the cluster has none of the topics, as when a replacement cluster has not been restored yet. */
   isClusterEmpty = false
@@ -52,7 +55,10 @@ export class InputWatch {
       .finally(() => (this.polling = null)))
   }
 
-  /** As `look`, but rejects while the cluster is empty: a write could create a topic there, which would prevent the restore. */
+  /**
+   * As `look`, but rejects while the cluster is empty: a write could create a topic there, which would prevent the
+   * restore.
+   */
   async verify(maxAgeMs = 0): Promise<void> {
     await this.look(maxAgeMs)
     if (this.isClusterEmpty)

@@ -99,7 +99,8 @@ function decidingCommit(
   const found = commits.find((commit) => has(commit) && (commit.version !== undefined || feeding.has(commit.topic)))
   const own = subTopology.sources.map(({ topic }) => topic)
   if (found !== undefined || !commits.some(({ topic }) => own.includes(topic))) return found
-  // Earlier versions of this library wrote start offsets only with the first topic of the sub-topology, which the application may no longer read.
+  // Earlier versions of this library wrote start offsets only with the first topic of the sub-topology, which the
+  // application may no longer read.
   const topics = commits.some(({ topic }) => feeding.has(topic))
     ? feeding
     : new Set([subTopologyName(subTopology), ...own])

@@ -3,11 +3,13 @@ import type { NewOffset } from '@millrace/client'
 import type { ChannelTimes } from '../../task/event-time.ts'
 
 /**
- * Where the changes of a store start in its changelog, by store identity. A step can reuse the name and the changelog of a dropped step, but not its state:
+ * Where the changes of a store start in its changelog, by store identity. A step can reuse the name and the changelog
+ * of a dropped step, but not its state:
  *
  * 1. Version 1 counts orders in the step `totals`, and writes offsets 0 to 99 of its changelog.
  * 2. Version 2 drops the step, and the topic stays. Version 3 adds a new `totals`, which must start empty.
- * 3. Its commits record the start offset 100. Otherwise the next owner of the task would restore the counts of version 1.
+ * 3. Its commits record the start offset 100. Otherwise the next owner of the task would restore the counts of version
+ *    1.
  */
 export type ChangelogStartOffsets = Readonly<Record<string, number>>
 
@@ -98,14 +100,20 @@ export function wasSetManually(committed: NewOffset): boolean {
   )
 }
 
-/** The newest application version that has committed offsets of these topics. Infinity if the group's offsets do not record it. */
+/**
+ * The newest application version that has committed offsets of these topics. Infinity if the group's offsets do not
+ * record it.
+ */
 export function findLastActiveVersion(all: readonly NewOffset[], topics: readonly string[]): number {
   const committed = all.filter(({ topic }) => topics.includes(topic))
   if (committed.length === 0 || committed.some(wasSetManually)) return Infinity
   return committed.reduce((last, commit) => Math.max(last, readCommitMetadata(commit).version ?? 0), 0)
 }
 
-/** Delta-encodes timestamps that are close together: the first one, and then the name, the watermark and the idle start of each channel. */
+/**
+ * Delta-encodes timestamps that are close together: the first one, and then the name, the watermark and the idle start
+ * of each channel.
+ */
 type DeltaTimes = readonly [first: number, channels: readonly (string | number | null)[]]
 
 function deltaEncode(times: ChannelTimes): DeltaTimes {

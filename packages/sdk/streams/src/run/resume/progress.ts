@@ -37,7 +37,10 @@ export interface Progress extends CommittedStartOffsets {
   readonly unchecked: readonly string[]
 }
 
-/** The offsets to commit. Their metadata has the watermark of each source, so that a late record is late for the next worker, too. */
+/**
+ * The offsets to commit. Their metadata has the watermark of each source, so that a late record is late for the next
+ * worker, too.
+ */
 export function offsetsToCommit(
   { sources }: SubTopology,
   progress: Pick<Progress, 'offsets' | 'times'> &

@@ -1,5 +1,6 @@
-// A cluster that is restored from a backup keeps its topic IDs, and reuses the offsets after the restore point for other records. Even an offset before
-// that point can belong to a transaction that the restore has aborted. So nothing that was derived from the cluster before a restore is used after it.
+// A cluster that is restored from a backup keeps its topic IDs, and reuses the offsets after the restore point for
+// other records. Even an offset before that point can belong to a transaction that the restore has aborted. So nothing
+// that was derived from the cluster before a restore is used after it.
 import { restoreCount } from '@millrace/base'
 import type { TopicMetadata } from '@millrace/client'
 
@@ -10,7 +11,10 @@ export function restoreCounts(topics: readonly TopicMetadata[]): RestoreCounts {
   return Object.fromEntries(topics.map((topic) => [topic.topicId, restoreCount(topic)]))
 }
 
-/** Whether the cluster was restored since a copy of its data was made. Copies of earlier releases have only topic IDs, and count as made before any restore. */
+/**
+ * Whether the cluster was restored since a copy of its data was made. Copies of earlier releases have only topic IDs,
+ * and count as made before any restore.
+ */
 export function predatesRestore(
   copy: { readonly restores?: RestoreCounts; readonly topicIds?: Readonly<Record<string, string>> },
   present: RestoreCounts,

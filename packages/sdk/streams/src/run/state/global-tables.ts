@@ -25,7 +25,10 @@ interface GlobalTablesDeps extends Omit<TaskDeps, 'global'> {
   readonly pauseTasks: () => Promise<unknown>
 }
 
-/** The global tables of a worker: it reads all partitions of their topics. Tasks and queries wait while a table is loaded or rebuilt. */
+/**
+ * The global tables of a worker: it reads all partitions of their topics. Tasks and queries wait while a table is
+ * loaded or rebuilt.
+ */
 export class GlobalTables {
   private readonly counts = new Map<string, number>()
   private readonly deps: GlobalTablesDeps

@@ -37,8 +37,9 @@ interface ReadContext {
 const TICK_MS = 20
 
 /**
- * Finds the state for an interactive query, on this worker or another one. A query waits for a task that is starting here, or that is unassigned. It
- * never reads state that is still being restored. A null task stands for the global tables.
+ * Finds the state for an interactive query, on this worker or another one. A query waits for a task that is starting
+ * here, or that is unassigned. It never reads state that is still being restored. A null task stands for the global
+ * tables.
  */
 export class Queries {
   private readonly deps: QueriesDeps
@@ -139,7 +140,10 @@ export class Queries {
     throw this.unavailable(store, task)
   }
 
-  /** Yields at once, and then after each tick, until the timeout or until the worker stops. A delayed tick counts once, so a stall does not use up the timeout. */
+  /**
+   * Yields at once, and then after each tick, until the timeout or until the worker stops. A delayed tick counts once,
+   * so a stall does not use up the timeout.
+   */
   private async *attempts(): AsyncGenerator<void, void> {
     for (let waitedMs = 0; this.end === null; waitedMs += TICK_MS) {
       yield

@@ -22,7 +22,10 @@ export function isTooOld(completeAt: number, now: number): boolean {
   return now - completeAt > TOMBSTONES_KEPT_MS
 }
 
-/** Throws unless the consumer of one partition has reached `end`. Its iteration also ends without an error when its client is closed. */
+/**
+ * Throws unless the consumer of one partition has reached `end`. Its iteration also ends without an error when its
+ * client is closed.
+ */
 export function checkReached({ position }: Consumer, topic: string, end: number): void {
   if ((position[0]?.offset ?? 0) >= end) return
   throw new MillraceError('REQUEST_REFUSED', `Reading ${topic} stopped before offset ${end}.`, {

@@ -6,7 +6,10 @@ import { SUFFIX_SEPARATOR, type State, type StatePosition } from './state.ts'
 import { restoreLogger } from '../worker-log.ts'
 import type { World } from '../world.ts'
 
-/** A file of a snapshot. Its content is an object named after its SHA-256, so that an SSTable is uploaded once for all snapshots. */
+/**
+ * A file of a snapshot. Its content is an object named after its SHA-256, so that an SSTable is uploaded once for all
+ * snapshots.
+ */
 interface SnapshotFile {
   readonly name: string
   readonly size: number
@@ -77,8 +80,8 @@ export class Snapshots {
   }
 
   /**
-   * Copies the state, which takes milliseconds, and uploads the copy in the background. Nothing may use the state until the promise resolves. `isComplete`
-   * checks with the cluster, so that a zombie worker takes no snapshot.
+   * Copies the state, which takes milliseconds, and uploads the copy in the background. Nothing may use the state until
+   * the promise resolves. `isComplete` checks with the cluster, so that a zombie worker takes no snapshot.
    */
   async take(state: State, isComplete: () => Promise<boolean>): Promise<void> {
     const { log, directory: task, everyMs } = this.options
@@ -105,7 +108,10 @@ export class Snapshots {
       .then(() => deleteCopy(this.world, copy))
   }
 
-  /** Aborts an upload without waiting long: another worker may need the task. The next snapshot reuses what was uploaded. */
+  /**
+   * Aborts an upload without waiting long: another worker may need the task. The next snapshot reuses what was
+   * uploaded.
+   */
   async close(): Promise<void> {
     this.closing.abort()
     const { promise: timeout, resolve } = Promise.withResolvers<void>()

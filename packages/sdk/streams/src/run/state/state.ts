@@ -212,8 +212,8 @@ export class State implements AsyncDisposable {
   }
 
   /**
-   * Creates a checkpoint of the state in a new directory, with hard links to its SSTables. LevelDB has a consistent set of files only while it is closed,
-   * so nothing may read or write meanwhile, apart from queries, which wait.
+   * Creates a checkpoint of the state in a new directory, with hard links to its SSTables. LevelDB has a consistent set
+   * of files only while it is closed, so nothing may read or write meanwhile, apart from queries, which wait.
    */
   async checkpoint(directory: string): Promise<void> {
     this.pause = this.copyTo(directory)

@@ -27,7 +27,10 @@ export function resolveStateDir({ stateDir }: RunSettings, application: string):
   return join(stateDir, application)
 }
 
-/** Opens the state of a task. Without local state, or with one from before a restore of the cluster, it starts from the latest snapshot. */
+/**
+ * Opens the state of a task. Without local state, or with one from before a restore of the cluster, it starts from the
+ * latest snapshot.
+ */
 export async function openTaskState(deps: TaskStateDeps): Promise<TaskState> {
   const { world, topology, settings, id, signal, subTopology } = deps
   const { log } = settings

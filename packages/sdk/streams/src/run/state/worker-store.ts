@@ -35,7 +35,10 @@ const START_BYTES = 8
 /** A key suffix that sorts after every window start (a positive 64-bit integer). */
 const LAST_START = Buffer.alloc(START_BYTES, 0xff)
 
-/** The committed state of a step on this worker, for interactive queries. They wait for starting tasks, and reject with a retriable error after `queryTimeout`. */
+/**
+ * The committed state of a step on this worker, for interactive queries. They wait for starting tasks, and reject with
+ * a retriable error after `queryTimeout`.
+ */
 export class WorkerStore<K, V> {
   private readonly spec: StoreSpec
   private readonly partitions: StorePartitions

@@ -18,7 +18,9 @@ export function linkWrite(number: number): DatabaseChange[] {
   ]
 }
 
-/** Resolves with the number of the last write. It rejects with the code `LEVEL_CORRUPTION` if an earlier one is lost. */
+/**
+ * Resolves with the number of the last write. It rejects with the code `LEVEL_CORRUPTION` if an earlier one is lost.
+ */
 export async function countWrites(database: Database): Promise<number> {
   const entries = await database.entries({ gte: Buffer.from(PREFIX), lt: Buffer.from(`${PREFIX}:`), limit: 3 })
   const [first = 0, last = 0] = entries.map(([key]) => Number(key.toString().slice(PREFIX.length)))

@@ -16,7 +16,10 @@ export interface DeadLetterTopic {
   readonly now: number
 }
 
-/** The lengths to which an error message is truncated if its dead letter is too large. A message can quote a whole record. */
+/**
+ * The lengths to which an error message is truncated if its dead letter is too large. A message can quote a whole
+ * record.
+ */
 const MESSAGE_LENGTHS = [2000, 200, 0]
 
 /**

@@ -37,7 +37,8 @@ export class Failures {
     const { settings, subTopology, written, send } = this.deps
     const { onError, log } = settings
     const { cause, step, input } = error
-    // It is not the record's fault if the state cannot be read, or if the registry with the schema of a result does not respond.
+    // It is not the record's fault if the state cannot be read, or if the registry with the schema of a result does not
+    // respond.
     if (cause instanceof MillraceError && cause.code === 'IO_FAILED') throw cause
     if (isRetriable(cause) && subTopology.sinks.some(({ name }) => name === step)) throw cause
     // A missing permission or a rejected login is not the record's fault either, in any step.

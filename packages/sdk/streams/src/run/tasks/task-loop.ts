@@ -65,7 +65,9 @@ export const CACHE_BYTES = 2 << 20
 const RECORDS_IN_COMMIT = 20_000
 const BYTES_IN_COMMIT = 16 << 20
 const MAX_CHANGES = { count: RECORDS_IN_COMMIT, bytes: 32 << 20 }
-/** How often a task without records checks whether the watermark has advanced: more often if other tasks wait for it. */
+/**
+ * How often a task without records checks whether the watermark has advanced: more often if other tasks wait for it.
+ */
 const POLL_INTERVAL_MS = 1_000
 const REPARTITION_POLL_MS = 200
 const MIN_PAUSE_MS = 5
@@ -73,7 +75,9 @@ const MIN_PAUSE_MS = 5
 const CLOCK_MS = 50
 const PURGE_MS = 20_000
 
-/** Runs a task from one commit to the next. After an error it is discarded, and a new loop resumes from the last commit. */
+/**
+ * Runs a task from one commit to the next. After an error it is discarded, and a new loop resumes from the last commit.
+ */
 export class TaskLoop implements Disposable {
   readonly counts: LoopCounts = { records: 0, commits: 0, failedRecords: 0 }
   private readonly deps: LoopDeps
@@ -365,7 +369,10 @@ export class TaskLoop implements Disposable {
     await pending.settled()
   }
 
-  /** Purges a repartition topic up to the committed offsets. It has no other consumers, and retains its records until they are deleted. */
+  /**
+   * Purges a repartition topic up to the committed offsets. It has no other consumers, and retains its records until
+   * they are deleted.
+   */
   private purge(committed: readonly InputPosition[]): void {
     if (this.deps.world.now() - this.purgedAt < PURGE_MS) return
     this.purgedAt = this.deps.world.now()

@@ -37,7 +37,10 @@ export interface RunnerDeps extends TaskDeps, Versions, TaskScope {
   readonly watch: InputWatch
   /** Resolves when nothing else in this process uses the state of the task. */
   readonly ready: Promise<void>
-  /** Resolves when the global tables are loaded and no task of another version can read the same partitions, or when the signal is aborted. */
+  /**
+   * Resolves when the global tables are loaded and no task of another version can read the same partitions, or when the
+   * signal is aborted.
+   */
   readonly turn: (signal: AbortSignal) => Promise<void>
   /** Called on a fatal error. */
   readonly failed: (error: Error) => void
@@ -99,7 +102,9 @@ export class TaskRunner {
     return this.stop()
   }
 
-  /** Restarts with the worker's current metadata. Resolves when the task has stopped processing records. Never rejects. */
+  /**
+   * Restarts with the worker's current metadata. Resolves when the task has stopped processing records. Never rejects.
+   */
   async restart({ commit = true } = {}): Promise<void> {
     if (!commit) this.dropping.abort()
     this.restarting.abort()
@@ -264,7 +269,10 @@ export class TaskRunner {
   }
 }
 
-/** Errors after which the task can resume from the last commit: another worker has owned it for a while, or the group or the topic has changed. */
+/**
+ * Errors after which the task can resume from the last commit: another worker has owned it for a while, or the group or
+ * the topic has changed.
+ */
 const TRANSIENT_ERRORS: ReadonlySet<number> = new Set([
   ErrorCode.PRODUCER_FENCED,
   ErrorCode.INVALID_PRODUCER_EPOCH,

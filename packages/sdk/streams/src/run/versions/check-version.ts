@@ -30,14 +30,17 @@ export interface VersionCheck {
   readonly outcome: 'go-on' | 'migrate' | 'refuse'
   /** The number of the version that was started last; null if the application has never run. */
   readonly storedVersion: number | null
-  /** One sentence for each step that is added, changed or dropped, and one if the inputs are divided into different tasks. */
+  /**
+   * One sentence for each step that is added, changed or dropped, and one if the inputs are divided into different
+   * tasks.
+   */
   readonly changes: readonly string[]
   readonly refusals: readonly Incompatibility[]
 }
 
 /**
- * Compares a result of `app.describe('json')` with the version that has run on a cluster, as `app.run` does. It is read-only. Rejects if the cluster does not
- * respond, or a permission is missing.
+ * Compares a result of `app.describe('json')` with the version that has run on a cluster, as `app.run` does. It is
+ * read-only. Rejects if the cluster does not respond, or a permission is missing.
  */
 export async function checkVersion(
   client: Client,

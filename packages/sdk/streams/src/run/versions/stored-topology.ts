@@ -100,7 +100,10 @@ async function addKeyFormats(client: Client, stored: StoredVersion, { keyFormats
     await store(client, { ...stored, description: { ...stored.description, keyFormats } })
 }
 
-/** Stores a running version again, if the cluster was restored to a point before its first start. Rejects if the restore has lost its state. */
+/**
+ * Stores a running version again, if the cluster was restored to a point before its first start. Rejects if the restore
+ * has lost its state.
+ */
 export async function storeAgain(client: Client, { topology, version, history }: Versions): Promise<void> {
   const { stored, description } = await compareWithStored(client, topology)
   const refusals = stored === null ? await lostInRestore(client, description) : []

@@ -37,7 +37,9 @@ export class Ledger {
     }
   }
 
-  /** These records may be read again, because the offsets were reset or have expired. A step that is new can count them. */
+  /**
+   * These records may be read again, because the offsets were reset or have expired. A step that is new can count them.
+   */
   repeat(records: readonly Sent[], program: Program): void {
     for (const step of program) {
       const account = this.accountOf(step)

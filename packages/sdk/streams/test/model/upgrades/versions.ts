@@ -39,7 +39,9 @@ export type StepName = 'items' | 'groups' | 'referring' | 'totals'
 export interface Version {
   readonly schema: number
   readonly stages: readonly Stage[]
-  /** These parameters change the functions of `groupBy`, of its aggregates, and of both sides of the foreign-key join. */
+  /**
+   * These parameters change the functions of `groupBy`, of its aggregates, and of both sides of the foreign-key join.
+   */
   readonly group: number
   readonly term: number
   readonly reference: number

@@ -65,7 +65,9 @@ export function growthText({ growthBytesPerHour: growth }: BrokerState): string 
   return `${growth < 0 ? '−' : ''}${sizeText(Math.abs(growth))}/h`
 }
 
-/** When the disk will be full; a year or more means never. A forecast needs the disk size and ten minutes of samples. */
+/**
+ * When the disk will be full; a year or more means never. A forecast needs the disk size and ten minutes of samples.
+ */
 export function fullText({ fullAtMs, totalBytes, growthBytesPerHour }: BrokerState, nowMs: number): Markup | string {
   if (fullAtMs === null || fullAtMs - nowMs > 365 * DAY_MS) {
     const why = totalBytes === null ? 'unknown' : growthBytesPerHour === null ? 'measuring' : 'not soon'

@@ -17,7 +17,10 @@ interface Row {
   readonly records: number | null
 }
 
-/** Lists dead letter topics. It reads no records, so it recognizes them by their names and by the connectors that write to them. */
+/**
+ * Lists dead letter topics. It reads no records, so it recognizes them by their names and by the connectors that write
+ * to them.
+ */
 export const deadLetterTopicsPage: Page = { path: '/dead-letters', menuItem: 'dead-letters', show: view }
 
 async function view(request: PageRequest): Promise<PageView> {

@@ -64,7 +64,10 @@ export function partitionLabel({ topic, partition }: { readonly topic: string; r
   return `${topic}:${partition}`
 }
 
-/** The offset of the first unread record. It is past the committed offset if transaction markers or aborted records follow. */
+/**
+ * The offset of the first unread record. It is past the committed offset if transaction markers or aborted records
+ * follow.
+ */
 export function firstUnreadOffset({ offset, end, lag }: PartitionLag): number | null {
   return end === null || lag === null ? offset : end - lag
 }

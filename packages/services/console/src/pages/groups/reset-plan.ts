@@ -55,7 +55,10 @@ export function planReset(topicPartitions: readonly ResetPartition[], keepsUnrea
   })
 }
 
-/** Encodes the previewed plan for the form that executes it, so that offsets that have changed since are not reset by mistake. */
+/**
+ * Encodes the previewed plan for the form that executes it, so that offsets that have changed since are not reset by
+ * mistake.
+ */
 export function encodePlan(plan: readonly Move[]): string {
   return plan
     .filter(({ stays }) => !stays)

@@ -37,7 +37,10 @@ const MAX_COLUMNS = 25
 /** The maximum number of points at which edges cross columns. */
 const MAX_LINES = 2_000
 
-/** Assigns each node a column so that all edges point right. Null if the graph is too tangled to read, and would also be slow to lay out. */
+/**
+ * Assigns each node a column so that all edges point right. Null if the graph is too tangled to read, and would also be
+ * slow to lay out.
+ */
 export function assignLayers({ nodes, edges }: Graph): Layers | null {
   const isTopic = new Map(nodes.map((node) => [node.id, node.isTopic]))
   const open = breakCycles(

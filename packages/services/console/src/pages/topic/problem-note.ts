@@ -8,7 +8,10 @@ const OPERATIONS = {
   'describe-configs': 'view the configuration of',
 } as const
 
-/** Replaces a tab's content with an error, such as a missing permission and how to grant it. Rethrows bugs of the console. */
+/**
+ * Replaces a tab's content with an error, such as a missing permission and how to grant it. Rethrows bugs of the
+ * console.
+ */
 export function problemNote(
   problem: unknown,
   operation: keyof typeof OPERATIONS,

@@ -1,4 +1,5 @@
-// The format of cluster files. Validation, the JSON Schema and docs/reference/cluster-file.md all come from this declaration.
+// The format of cluster files. Validation, the JSON Schema and docs/reference/cluster-file.md all come from this
+// declaration.
 import { isIP } from 'node:net'
 import { fixedConfigs, isRetryTopic, MillraceError, topicNameProblem } from '@millrace/base'
 import { type Acl, aclsFor, type Application, type ApplicationKind } from '@millrace/client'

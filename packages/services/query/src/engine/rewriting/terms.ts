@@ -1,4 +1,5 @@
-// Rewrites expressions that compare or calculate. Each result is a call or is parenthesized, so it can replace the expression anywhere.
+// Rewrites expressions that compare or calculate. Each result is a call or is parenthesized, so it can replace the
+// expression anywhere.
 import type { Operator } from '../../comparing/comparison.ts'
 import type { ArithmeticOperator } from '../arithmetic.ts'
 import { FUNCTIONS } from '../functions.ts'

@@ -1,6 +1,6 @@
 /**
- * A JSON schema as the comparison sees it: one part per constraint. `{ "type": "string", "enum": […] }` is a string and an enumeration, joined by
- * `allOf`, and a list of types is an `anyOf`.
+ * A JSON schema as the comparison sees it: one part per constraint. `{ "type": "string", "enum": […] }` is a string and
+ * an enumeration, joined by `allOf`, and a list of types is an `anyOf`.
  */
 export type Part =
   | Anything

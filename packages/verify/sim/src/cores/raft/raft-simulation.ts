@@ -33,9 +33,9 @@ const SECOND_US = 1_000_000
 const TICK_US = 10_000
 
 /**
- * A Raft group on virtual time with random faults: messages are lost, duplicated and reordered, links are partitioned in one or both directions, connections
- * break, nodes crash with unsynced writes, disks are wiped, voters are removed and added, and leaders hand over. The invariants are checked after every
- * output of a state machine.
+ * A Raft group on virtual time with random faults: messages are lost, duplicated and reordered, links are partitioned
+ * in one or both directions, connections break, nodes crash with unsynced writes, disks are wiped, voters are removed
+ * and added, and leaders hand over. The invariants are checked after every output of a state machine.
  */
 export class RaftSimulation {
   readonly loop: EventLoop

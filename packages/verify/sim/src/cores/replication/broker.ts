@@ -108,7 +108,9 @@ export class SimBroker implements Observed {
     this.checkpoint = 0
   }
 
-  /** Applies metadata. The state machine is created as soon as the metadata contains the registration of this process. */
+  /**
+   * Applies metadata. The state machine is created as soon as the metadata contains the registration of this process.
+   */
   image(version: Version): void {
     this.imageIndex = version.index
     if (this.registeredEpoch === -1 || version.index < this.registeredEpoch) return

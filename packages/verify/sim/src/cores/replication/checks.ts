@@ -39,8 +39,8 @@ interface Leadership {
 }
 
 /**
- * The invariants of replication. They are checked only when something changes: when a high watermark moves, a log is truncated, the controller decides, or
- * a replica starts to lead.
+ * The invariants of replication. They are checked only when something changes: when a high watermark moves, a log is
+ * truncated, the controller decides, or a replica starts to lead.
  */
 export class Checks {
   /** The records below the highest high watermark of any leader. Consumers and producers depend on them. */

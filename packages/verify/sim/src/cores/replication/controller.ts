@@ -15,7 +15,8 @@ interface Registration {
 }
 
 /**
- * A controller that decides about one partition: its leader, ISR and ELR. Every decision is one committed entry. Raft is simulated separately.
+ * A controller that decides about one partition: its leader, ISR and ELR. Every decision is one committed entry. Raft
+ * is simulated separately.
  */
 export class ModelController {
   readonly versions: Version[] = []
@@ -62,7 +63,8 @@ export class ModelController {
     const first = before === undefined
     const wiped = before !== undefined && before.directory !== directory
     const state = first ? this.state : this.without(id)
-    // A broker in page-cache mode may have lost acknowledged records. A broker with a new directory has lost all, even if it was the last in-sync replica.
+    // A broker in page-cache mode may have lost acknowledged records. A broker with a new directory has lost all, even
+    // if it was the last in-sync replica.
     const lossy = wiped || (this.pagecache && !first)
     this.commit(
       { ...state, elr: lossy ? state.elr.filter((member) => member !== id) : state.elr },

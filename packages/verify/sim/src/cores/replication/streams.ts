@@ -17,7 +17,10 @@ interface Stream {
   toFollowerUs: number
 }
 
-/** The streams between brokers: one for each follower and leader, opened by the follower. They keep the order, and may break at any time. */
+/**
+ * The streams between brokers: one for each follower and leader, opened by the follower. They keep the order, and may
+ * break at any time.
+ */
 export class Streams {
   private readonly open = new Map<string, Stream>()
   private readonly cut = new Set<string>()
@@ -95,7 +98,10 @@ export class Streams {
     })
   }
 
-  /** Breaks a stream. Both sides notice it at different times, after the last message that still arrives. The follower connects again. */
+  /**
+   * Breaks a stream. Both sides notice it at different times, after the last message that still arrives. The follower
+   * connects again.
+   */
   break(followerId: number, leaderId: number): void {
     const key = `${followerId}>${leaderId}`
     const stream = this.open.get(key)

@@ -7,7 +7,9 @@ import type { PartitionModel } from '../partition-model.ts'
 import type { ReplicaWatch } from '../replica-watch.ts'
 import { TIER_PATHS, type TierContext, TierModel, type TierPath } from './tier-model.ts'
 
-/** The invariants of tiered storage. They are checked at each change of the metadata, of a replica and of the bucket. */
+/**
+ * The invariants of tiered storage. They are checked at each change of the metadata, of a replica and of the bucket.
+ */
 export class TierChecks implements PartitionObserver, TierContext {
   readonly objects: ReadonlyMap<string, Uint8Array>
   readonly writers = new Map<string, number>()

@@ -1,7 +1,10 @@
 import type { Operation } from '@millrace/history-checker'
 import type { InvariantCounts } from '../../invariants/partition-check-deps.ts'
 
-/** Rare code paths of the product, and the log messages that show that one was taken. A test checks that these messages exist. */
+/**
+ * Rare code paths of the product, and the log messages that show that one was taken. A test checks that these messages
+ * exist.
+ */
 export const LOG_MESSAGES: Readonly<Record<string, RegExp>> = {
   'log opened after a crash': /^log directory opened .*after a crash/,
   'journal replayed': /^journal replayed/,

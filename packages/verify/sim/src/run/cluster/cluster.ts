@@ -14,8 +14,8 @@ export interface ClusterDeps {
 }
 
 /**
- * The machines of a run. It restarts processes that stopped themselves. If several faults keep a node down or paused, the node comes back when the
- * last of them ends.
+ * The machines of a run. It restarts processes that stopped themselves. If several faults keep a node down or paused,
+ * the node comes back when the last of them ends.
  */
 export class Cluster {
   readonly nodes: readonly SimNode[]
@@ -97,7 +97,10 @@ export class Cluster {
     })
   }
 
-  /** Restarts an exited process. If a node repeatedly refuses to start, the operator wipes its disk, provided that the other nodes have all data. */
+  /**
+   * Restarts an exited process. If a node repeatedly refuses to start, the operator wipes its disk, provided that the
+   * other nodes have all data.
+   */
   ended(node: SimNode, end: NodeExit): void {
     this.asleepUntilUs.delete(node.id)
     const refused = refusedStart(end) ? (this.refused.get(node.id) ?? 0) + 1 : 0

@@ -24,7 +24,9 @@ export function forbiddenExit(end: NodeExit, touched: boolean): Violation | null
   return new Violation(end.how === 'fatal' ? end.code : 'start-refused', errorStack(end.cause))
 }
 
-/** Converts an error that stopped `drive` into a violation. Other errors are bugs of the simulator, and are rethrown. */
+/**
+ * Converts an error that stopped `drive` into a violation. Other errors are bugs of the simulator, and are rethrown.
+ */
 export function asViolation(error: unknown): Violation {
   if (error instanceof Violation) return error
   if (error instanceof UncaughtError) return new Violation('uncaught', error.message)

@@ -50,7 +50,10 @@ function follows({ running }: SimNode, { image }: Controller): boolean {
   return (running?.controller?.image.index ?? image.index) >= image.index
 }
 
-/** Whether the controller is a voter again. A node that lost acknowledged entries joins as a new voter with another directory id. */
+/**
+ * Whether the controller is a voter again. A node that lost acknowledged entries joins as a new voter with another
+ * directory id.
+ */
 function votes({ id, running }: SimNode, voters: Controller['status']['voters']): boolean {
   const self = running?.controller?.raft?.self
   if (self === undefined) return running?.controller === null

@@ -11,7 +11,10 @@ const PATHS = ['/data', '/more', '/third']
 const BROKER_RESOURCE = 4
 const SET = 0
 
-/** Each broker has three disks, and an operator moves replicas between them. One topic has a single replica, so no other broker hides a loss. */
+/**
+ * Each broker has three disks, and an operator moves replicas between them. One topic has a single replica, so no other
+ * broker hides a loss.
+ */
 export function withDiskMoves(plan: Plan): Plan {
   const draw = new Draw(new SeededRandom(`disks/${plan.seed}`))
   const properties = {
@@ -52,7 +55,10 @@ export class DiskOperator {
   }
 }
 
-/** Describes a move that has not ended or has left files, or a replica outside its assigned directory. Null if there is none. */
+/**
+ * Describes a move that has not ended or has left files, or a replica outside its assigned directory. Null if there is
+ * none.
+ */
 export function unfinishedDiskMove(nodes: readonly SimNode[], image: ClusterImage): string | null {
   for (const { id, running, machine } of nodes) {
     const [future] = running?.broker?.context.logDirMoves.futureReplicas() ?? []

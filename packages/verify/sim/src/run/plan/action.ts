@@ -13,14 +13,20 @@ interface Lasting extends At {
 /** Routine operations. The manual allows all of them, as long as the other nodes keep their disks. */
 export type OperatorAction =
   | (Lasting & {
-      /** A disk is not mounted: a log directory is empty at the next start. After `forUs` the node starts again with the disk. */
+      /**
+       * A disk is not mounted: a log directory is empty at the next start. After `forUs` the node starts again with the
+       * disk.
+       */
       readonly kind: 'unmount'
       readonly node: number
       /** An index into `log.dirs`, modulo its length. */
       readonly directory: number
     })
   | (Lasting & {
-      /** For some time a second node runs at another address with a copy of the configuration file, and perhaps of the disk. */
+      /**
+       * For some time a second node runs at another address with a copy of the configuration file, and perhaps of the
+       * disk.
+       */
       readonly kind: 'second-node'
       readonly node: number
       readonly disk: 'empty' | 'copy'
@@ -51,13 +57,18 @@ export type Fault =
   | (Lasting & { readonly kind: 'stop' | 'wipe'; readonly node: number })
   | (Lasting & { readonly kind: 'disk-full' | 'slow-disk'; readonly node: number })
   | (Lasting & {
-      /** One of several log directories fails. Later its disk works again, with the old content or empty, and the node is restarted. */
+      /**
+       * One of several log directories fails. Later its disk works again, with the old content or empty, and the node
+       * is restarted.
+       */
       readonly kind: 'dead-directory'
       readonly node: number
       readonly comesBack: 'whole' | 'empty'
     })
   | (Lasting & {
-      /** Durable data is damaged. If `forUs` is above 0 the node is down meanwhile, and finds the damage when it starts. */
+      /**
+       * Durable data is damaged. If `forUs` is above 0 the node is down meanwhile, and finds the damage when it starts.
+       */
       readonly kind: 'damage'
       readonly node: number
       readonly damage: DamageKind | TargetedDamage

@@ -255,7 +255,10 @@ function drawClients(draw: Draw, nodes: readonly NodePlan[]): ClientsPlan {
   return { count: draw.between(2, 5), topics }
 }
 
-/** Timeouts are shorter than in production, so that more of them expire in a run. Sizes are small, so that segments roll and snapshots are taken. */
+/**
+ * Timeouts are shorter than in production, so that more of them expire in a run. Sizes are small, so that segments roll
+ * and snapshots are taken.
+ */
 function drawProperties(draw: Draw): Readonly<Record<string, string>> {
   const sessionMs = draw.pick([2_000, 4_000, 9_000])
   return {

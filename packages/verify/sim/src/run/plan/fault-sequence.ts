@@ -119,7 +119,10 @@ function drawLink(draw: Draw, shape: FaultSequenceOptions): { from: string; to: 
   return { from, to: others.length > 0 ? draw.pick(others) : from }
 }
 
-/** A network partition: into two halves, of one node, between two nodes, or between a node and the clients; in both directions or one. */
+/**
+ * A network partition: into two halves, of one node, between two nodes, or between a node and the clients; in both
+ * directions or one.
+ */
 function drawCut(draw: Draw, shape: FaultSequenceOptions, atUs: number): Action {
   const hosts = shape.nodes.map(hostOf)
   const forUs = draw.around(draw.pick([1, 5, 10]) * S)

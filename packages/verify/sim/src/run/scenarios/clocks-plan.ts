@@ -10,7 +10,10 @@ const S = 1_000_000
 /** Longer than a run, and shorter than the error of any wrong clock. */
 const RETENTION_MS = 12 * 3_600_000
 
-/** Turns a plan into one whose nodes start with wrong clocks. The model of tiered topics checks every deletion against the true time. */
+/**
+ * Turns a plan into one whose nodes start with wrong clocks. The model of tiered topics checks every deletion against
+ * the true time.
+ */
 export function withWrongClocks(basic: Plan): Plan {
   const plan = withTiers(basic)
   const { tiered } = plan

@@ -14,7 +14,10 @@ const NEEDS_RESTART: readonly LastingKind[] = ['syncs-fail', 'last-disk-fails']
 
 const CUTS_FROM_ALL: readonly LastingKind[] = ['cut-from-nodes', 'hears-no-node', 'reaches-no-node']
 
-/** The topic whose records are all checked. Each partition has three replicas and needs two, so one faulty node leaves enough. */
+/**
+ * The topic whose records are all checked. Each partition has three replicas and needs two, so one faulty node leaves
+ * enough.
+ */
 export const ORDERS = { name: 'orders', partitions: 6, replicas: 3, minInSync: 2 } as const
 
 /**

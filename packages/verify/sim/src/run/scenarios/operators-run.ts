@@ -17,8 +17,8 @@ const FAILURES = [MillraceError, BatchError, ConnectionError, KafkaError, Timeou
 const WEIGHTS: Record<Command, number> = { drain: 6, reassign: 8, balance: 2, cancel: 3, cordon: 1, uncordon: 3 }
 
 /**
- * Two operators run random commands at once, while clients work and nodes fail. Some commands are killed. After the faults, a balance and
- * a drain must succeed, and leave exactly the throttles that were set by hand at the start.
+ * Two operators run random commands at once, while clients work and nodes fail. Some commands are killed. After the
+ * faults, a balance and a drain must succeed, and leave exactly the throttles that were set by hand at the start.
  */
 export class OperatorsRun implements ScenarioRun {
   readonly hasOperator = true

@@ -7,7 +7,10 @@ import { FAULTLESS_DISK, FAULTLESS_NETWORK } from '../plan/faultless.ts'
 import type { Plan } from '../plan/plan.ts'
 
 const S = 1_000_000
-/** The simulator's own clients do little in these runs: they create the topics, and show that the cluster accepts writes. */
+/**
+ * The simulator's own clients do little in these runs: they create the topics, and show that the cluster accepts
+ * writes.
+ */
 export const LITTLE = {
   thinkMeanUs: 400_000,
   batchRecords: 2,

@@ -97,7 +97,10 @@ function isolatedLeaders(draw: Draw, nodes: readonly number[], atUs: number): Ac
   })
 }
 
-/** Syncs fail, and the restarted process reads pages from the cache that are not on disk. Then the power fails ("Can Applications Recover from fsync Failures?", ATC '20). */
+/**
+ * Syncs fail, and the restarted process reads pages from the cache that are not on disk. Then the power fails ("Can
+ * Applications Recover from fsync Failures?", ATC '20).
+ */
 function failedSyncs(draw: Draw, nodes: readonly number[], atUs: number): Action[] {
   const node = draw.pick(nodes)
   const failures = Array.from({ length: 3 }, (_, at): Action => ({
@@ -124,7 +127,10 @@ function restartInPartition(draw: Draw, nodes: readonly number[], atUs: number):
   ]
 }
 
-/** A full disk leaves two replicas in sync. One of them is restored from a backup, and the other one dies, so that only the outdated replica could lead. */
+/**
+ * A full disk leaves two replicas in sync. One of them is restored from a backup, and the other one dies, so that only
+ * the outdated replica could lead.
+ */
 function restoredReplica(draw: Draw, nodes: readonly number[], atUs: number): Action[] {
   const node = draw.pick(nodes)
   const [full, last] = nodes.filter((other) => other !== node).sort(() => (draw.chance(50) ? 1 : -1))

@@ -13,7 +13,10 @@ const HORIZON_US = 8 * S
 /** The excluded faults: disk faults have their own scenarios, and only one clock may be wrong. */
 const WITHOUT = ['damage', 'restore', 'wipe', 'dead-directory', 'io-error', 'disk-full', 'clock-jump'] as const
 
-/** Turns a plan into one whose only clients schedule records. All clocks but one are exact, so the checks need no tolerance. */
+/**
+ * Turns a plan into one whose only clients schedule records. All clocks but one are exact, so the checks need no
+ * tolerance.
+ */
 export function withSchedules(plan: Plan): Plan {
   const draw = new Draw(new SeededRandom(`schedules/${plan.seed}`))
   const nodes = plan.nodes.map(({ id }) => id)

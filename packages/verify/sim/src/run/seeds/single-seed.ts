@@ -34,7 +34,10 @@ async function tracePlan(plan: Plan, lines: number): Promise<boolean> {
   return report.violation === null
 }
 
-/** Finds the smallest plan that violates the same invariant as the seed, and writes it to a file. Returns false if the seed violates nothing. */
+/**
+ * Finds the smallest plan that violates the same invariant as the seed, and writes it to a file. Returns false if the
+ * seed violates nothing.
+ */
 export async function shrinkSeed(seed: number, scenario?: ScenarioName): Promise<boolean> {
   const plan = drawPlan(seed, scenario)
   const first = await runPlan(plan)

@@ -26,8 +26,8 @@ const ZSTD_SINCE = 7
 const CONFIGS: Readonly<Record<string, string>> = { 'segment.ms': '400', 'min.cleanable.dirty.ratio': '0' }
 
 /**
- * Repeatedly writes a few keys, partly in transactions, and reads the log from its start. The last value of each key must be the one that was written
- * last, and in the compacted part each key must occur only once.
+ * Repeatedly writes a few keys, partly in transactions, and reads the log from its start. The last value of each key
+ * must be the one that was written last, and in the compacted part each key must occur only once.
  */
 export class CompactedTopic extends TransactionalRole {
   private readonly cluster: CompactedView

@@ -156,7 +156,8 @@ export class ClassicMember extends Member {
     if (errorCode !== ErrorCode.NONE) return this.handleError(errorCode)
     const partitions = decodeAssignment(assignment)
     const { view } = this.client
-    // The client does not know a new partition yet. It fetches its assignment again after it has refreshed its metadata.
+    // The client does not know a new partition yet. It fetches its assignment again after it has refreshed its
+    // metadata.
     if (partitions.some(({ topic, partition }) => view.find(topic, partition) === null)) {
       view.invalidate()
       return this.rest(RETRY_US)

@@ -3,7 +3,9 @@ import { ErrorCode, type Uuid, ZERO_UUID } from '@millrace/base'
 import type { SimClient } from '../client.ts'
 import type { PartitionView } from '../cluster-view.ts'
 
-/** The prefix of topics that are deleted and created again. Clients that expect to find their records again ignore them. */
+/**
+ * The prefix of topics that are deleted and created again. Clients that expect to find their records again ignore them.
+ */
 export const RECURRING = '__recurring'
 
 /** Errors after which a request was certainly not executed. */

@@ -28,8 +28,8 @@ export class Losses {
   }
 
   /**
-   * An operator re-creates a deleted changelog, or workers start while an internal topic is deleted. The workers may refuse to run, but they must
-   * commit nothing that is missing when the old topic has replaced the new one.
+   * An operator re-creates a deleted changelog, or workers start while an internal topic is deleted. The workers may
+   * refuse to run, but they must commit nothing that is missing when the old topic has replaced the new one.
    */
   async replaceInternalTopic(
     kind: 'changelog' | 'repartition',

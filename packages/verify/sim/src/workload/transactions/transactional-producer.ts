@@ -118,7 +118,9 @@ export class TransactionalProducer {
     return true
   }
 
-  /** Sends a batch to a partition. Returns the offset of its first record, or null if the transaction must be aborted. */
+  /**
+   * Sends a batch to a partition. Returns the offset of its first record, or null if the transaction must be aborted.
+   */
   async sendRecords(view: PartitionView, batch: readonly NewRecord[]): Promise<number | null> {
     const { client, options } = this
     if (!options.raisesEpoch && !this.added.has(view) && !(await this.add(view))) return null

@@ -8,7 +8,10 @@ import { runPlan } from '../../../src/run/run.ts'
 const S = 1_000_000
 const YEAR_MS = 365 * 86_400_000
 
-/** Three nodes, two topics that are deleted and created again, and nothing but the given faults. The first clock may be wrong at the start. */
+/**
+ * Three nodes, two topics that are deleted and created again, and nothing but the given faults. The first clock may be
+ * wrong at the start.
+ */
 function planned(acts: readonly Action[], wallOffsetMs = 0): Plan {
   const drawn = drawPlan(1)
   const node = { broker: true, controller: true, driftPpm: 0 }

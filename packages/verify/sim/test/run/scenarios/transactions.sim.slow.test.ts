@@ -16,7 +16,10 @@ interface Scripted {
   readonly network?: Partial<Plan['network']>
 }
 
-/** Three nodes with transactional clients, and nothing but the given faults. Every run also checks all outcomes, and that all transactions end. */
+/**
+ * Three nodes with transactional clients, and nothing but the given faults. Every run also checks all outcomes, and
+ * that all transactions end.
+ */
 function run({ acts = [], transactions = {}, network = {} }: Scripted): Promise<RunReport> {
   const drawn = drawPlan(1)
   return runPlan({

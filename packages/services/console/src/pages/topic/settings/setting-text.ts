@@ -14,7 +14,10 @@ export function settingText(name: string, value: string | null): string {
   return name === 'compression.type' && value === 'producer' ? 'as the producer' : (quantityText(name, value) ?? value)
 }
 
-/** The value that the topic would inherit without an override, in the unit of its name. Null if the cluster does not report it. */
+/**
+ * The value that the topic would inherit without an override, in the unit of its name. Null if the cluster does not
+ * report it.
+ */
 export function inheritedValue({ name, synonyms = [] }: ConfigEntry): string | null {
   const next = synonyms.find(({ source }) => source !== 'topic')
   if (next === undefined || next.value === null) return null
