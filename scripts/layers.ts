@@ -153,6 +153,7 @@ const FORBIDDEN =
 
 /** Comments do not count toward this limit, so that nobody shortens an explanation to meet it. */
 const MAX_LINES = 400
+const MAX_WIDTH = 120
 const COMMENT_LINE = /^\s*(\/\/|\/\*|\*( |\/|$))/
 /** The source files that may exceed the length limit, each with the reason why it is not split. */
 const LONG_FILES: Readonly<Record<string, string>> = {
@@ -290,9 +291,20 @@ function checkLength(where: string, source: string): void {
     problems.push(`${where}: remove it from LONG_FILES of scripts/layers.ts`)
 }
 
+/** The formatter wraps code but not comments. A lint directive must stay on one line. */
+function checkCommentWidth(where: string, source: string): void {
+  for (const [index, line] of source.split('\n').entries())
+    if (line.length > MAX_WIDTH && COMMENT_LINE.test(line) && !line.includes('oxlint-disable'))
+      problems.push(`${where}:${index + 1}: the comment is too wide. Wrap it at ${MAX_WIDTH} columns`)
+}
+
 function checkFiles(directory: string): void {
   const imports = importsUnder(directory)
-  for (const path of imports.keys()) checkLength(pathFromRoot(path), readFileSync(path, 'utf8'))
+  for (const path of imports.keys()) {
+    const source = readFileSync(path, 'utf8')
+    checkLength(pathFromRoot(path), source)
+    checkCommentWidth(pathFromRoot(path), source)
+  }
   checkCycles(imports)
 }
 

@@ -29,12 +29,15 @@ const EMPTY: readonly never[] = Object.freeze([])
  * | role | new role | cause |
  * |---|---|---|
  * | none | leader or follower | metadata with a leader in a later epoch, or this broker was added as a replica |
- * | leader | leader | a later leader epoch with the same leader: all sessions end; waiting produce requests fail, unless it is the very next epoch |
+ * | leader | leader | a later leader epoch with the same leader |
  * | leader or follower | the other one | a later leader epoch |
  * | leader or follower | none | no leader, or this broker is no longer a replica |
  *
- * A state machine that quarantined its log does nothing more. The node reports it, replaces the log, and creates a new one when the controller has
- * removed the replica from ISR and ELR. Throws `BrokenInvariant` when the offsets in `log` contradict each other.
+ * A leader that stays leader ends all sessions. It also fails its waiting produce requests if it has skipped an epoch.
+ *
+ * A state machine that quarantined its log does nothing more. The node reports it, replaces the log, and creates a new
+ * one when the controller has removed the replica from ISR and ELR. Throws `BrokenInvariant` when the offsets in `log`
+ * contradict each other.
  */
 export function createPartition(
   identity: ReplicaIdentity,

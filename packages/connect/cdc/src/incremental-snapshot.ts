@@ -90,15 +90,16 @@ const RECENT_TRANSACTIONS = 10_000
 const NO_WATERMARKS_MS = 5_000
 
 /**
- * Reads tables in chunks while streaming continues, as requested by signals. Each chunk is read between two watermarks, which the connector writes to the
- * signaling table. When the watermarks arrive in the log, the rows that changed between them are known and are dropped from the chunk, because their change
- * events are newer. The remaining rows are emitted at the high watermark.
+ * Reads tables in chunks while streaming continues, as requested by signals. Each chunk is read between two watermarks,
+ * which the connector writes to the signaling table. When the watermarks arrive in the log, the rows that changed
+ * between them are known and are dropped from the chunk, because their change events are newer. The remaining rows are
+ * emitted at the high watermark.
  *
  * | event | what happens |
  * |---|---|
  * | `execute-snapshot` | its tables are queued after those already requested |
  * | the next chunk was read (`fill`) | it waits for its watermarks |
- * | the low watermark | rows that change from now on are dropped. If the chunk misses earlier changes, it is read again |
+ * | the low watermark | rows that change from now on are dropped. A chunk that misses earlier changes is reread |
  * | the high watermark | the remaining rows are emitted, and the next chunk can be read |
  * | the log lacks a watermark | the chunk is read again |
  * | `pause-snapshot`, `resume-snapshot` | no chunk is read in between |

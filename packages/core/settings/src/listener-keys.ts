@@ -5,8 +5,9 @@ import { isConnectionLimit } from './quota-keys.ts'
 import { isSecurityKey } from './security-keys.ts'
 
 /**
- * A setting of one listener:
- * `listener.name.clients.plain.sasl.jaas.config` has the listener `clients`, the mechanism `plain` and the key `sasl.jaas.config`.
+ * A setting of one listener. For example,
+ * `listener.name.clients.plain.sasl.jaas.config` has the listener `clients`, the mechanism `plain` and the key
+ * `sasl.jaas.config`.
  */
 export interface ListenerKey {
   /** The listener name as written, which may contain dots. */

@@ -4,13 +4,15 @@ import type { FoundLog } from '../directories/log-directory.ts'
 import type { BrokerReplica } from './replica.ts'
 
 /**
- * | phase       | meaning                                                                                                   |
- * |-------------|-----------------------------------------------------------------------------------------------------------|
- * | creating    | the log is being created                                                                                  |
- * | serving     | there is a replica                                                                                        |
- * | quarantined | the log is damaged or missing; it is replaced once the replica is in neither ISR nor ELR, and there is a leader |
- * | replacing   | an empty log is being created in place of the damaged or missing one                                      |
- * | offline     | the log directory can't be used                                                                           |
+ * | phase | meaning |
+ * |---|---|
+ * | creating | the log is being created |
+ * | serving | there is a replica |
+ * | quarantined | the log is damaged or missing |
+ * | replacing | an empty log is being created in place of the damaged or missing one |
+ * | offline | the log directory can't be used |
+ *
+ * A quarantined log is replaced once the partition has a leader and the replica is in neither the ISR nor the ELR.
  */
 export type SlotPhase = 'creating' | 'serving' | 'quarantined' | 'replacing' | 'offline'
 

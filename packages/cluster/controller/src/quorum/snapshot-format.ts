@@ -7,10 +7,12 @@ import { flatAddresses, nestedAddresses } from './voters-codec.ts'
 /**
  * A snapshot file:
  *
- *   "mrsnap"  version u16  CRC-32 of these, u32  header length u32  header (RaftSnapshotHeader)  content  CRC-32 of all before, u32
+ *   "mrsnap"  version u16  CRC-32 of these, u32
+ *   header length u32  header (RaftSnapshotHeader)  content  CRC-32 of all before, u32
  *
- * Numbers are big-endian. The file is sent to other nodes unchanged, so the receiver also detects errors of the sender's disk. The version
- * has its own checksum, because the rest may be different in later versions: this distinguishes a later version from a damaged file.
+ * Numbers are big-endian. The file is sent to other nodes unchanged, so the receiver also detects errors of the
+ * sender's disk. The version has its own checksum, because the rest may be different in later versions: this
+ * distinguishes a later version from a damaged file.
  */
 export interface Snapshot extends VoterSet {
   readonly index: number

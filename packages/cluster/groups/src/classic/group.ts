@@ -29,7 +29,7 @@ export type ClassicState = 'Empty' | 'PreparingRebalance' | 'CompletingRebalance
  * synchronizes them.
  *
  * | state | what happens | next state |
- * |---------------------|------------------------------------------|---------------------------------------------------|
+ * |---|---|---|
  * | Empty | no members; there may be offsets | PreparingRebalance when a member joins |
  * | PreparingRebalance | JoinGroup waits for all members to join | CompletingRebalance with a new generation; |
  * | | | Empty if no members remain |

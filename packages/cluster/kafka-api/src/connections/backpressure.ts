@@ -9,11 +9,11 @@ import type { BudgetWaiter } from './request-budget.ts'
  *
  * | hold | while | released by | bound |
  * |---|---|---|---|
- * | `unread` | the send buffer is full | the client reads or disconnects | `connections.max.idle.ms`, the response budget |
+ * | `unread` | the send buffer is full | a read, or a disconnect | `connections.max.idle.ms`, the response budget |
  * | `quota` | the client is throttled | a timer, or a disconnect | {@link MAX_MUTE_MS} |
  * | `pending` | too many requests or responses are pending | a written response | the timeout of the oldest request |
- * | `memory` | the request budget is exhausted | room, or this connection's turn to exceed it | the turns of those who came first |
- * | `order` | the last request must not be overtaken | its handler, at the latest its completion | the timeout of that request |
+ * | `memory` | the request budget is exhausted | free memory, or a turn to exceed it | the turns ahead of it |
+ * | `order` | the last request must not be overtaken | its handler, or its completion | the timeout of that request |
  * | `turn` | other clients are served | a timer | one turn of the event loop |
  */
 export type PauseReason = 'unread' | 'quota' | 'pending' | 'memory' | 'order' | 'turn'

@@ -14,19 +14,20 @@ import {
 import type { MetadataRecord } from '../records/records.ts'
 import type { RequestedChange, ElectionContext } from './requested-change.ts'
 
-/*
- * This file decides what a requested change of a partition means for the ISR, the eligible leader replicas (ELR) and the leader; every
- * decision about them is made here.
+/**
+ * This file decides what a requested change of a partition means for the ISR, the eligible leader replicas (ELR) and
+ * the leader; every decision about them is made here.
  *
- * The ELR (KIP-966) has the replicas that left the ISR when it became, or already was, smaller than min.insync.replicas. The high watermark
- * does not move in this state, so these replicas have every acknowledged record and may lead without loss. While the ISR has the minimum
- * size the ELR is empty.
+ * The ELR (KIP-966) has the replicas that left the ISR when it became, or already was, smaller than
+ * min.insync.replicas. The high watermark does not move in this state, so these replicas have every acknowledged record
+ * and may lead without loss. While the ISR has the minimum size the ELR is empty.
  *
- * The ISR has only eligible replicas and may become empty. Then the partition has no leader, and only a member of the ELR can become leader
- * without loss. If all replicas are known to be blank, nothing was ever committed, and any of them may lead.
+ * The ISR has only eligible replicas and may become empty. Then the partition has no leader, and only a member of the
+ * ELR can become leader without loss. If all replicas are known to be blank, nothing was ever committed, and any of
+ * them may lead.
  *
- * A reassignment completes with the change that makes the whole target in sync, in the same record: the replicas to remove leave, and if one of
- * them was the leader another one is elected.
+ * A reassignment completes with the change that makes the whole target in sync, in the same record: the replicas to
+ * remove leave, and if one of them was the leader another one is elected.
  */
 
 interface NextState {

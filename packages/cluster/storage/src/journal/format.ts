@@ -1,7 +1,7 @@
 // The journal's groups, all integers big endian. A group begins at a multiple of 4 KiB:
 //
-//   header   magic, CRC-32C of the rest of the header and the entries, header bytes, payload bytes, journal id, number, the first group
-//            that a replay needs, entry count, digest of the payload; then the entries
+//   header   magic, CRC-32C of the rest of the header and the entries, header bytes, payload bytes, journal id,
+//            number, the first group that a replay needs, entry count, digest of the payload; then the entries
 //   payload  the batches of all appends, one after another
 //   padding  up to the next multiple of 4 KiB, so that no write touches a sector of the group before it
 import { type Uuid, uuidFromBytes, uuidToBytes } from '@millrace/base'

@@ -18,7 +18,7 @@ export const FETCH_SESSION_BUGS: readonly PlantedBug[] = [
   ]),
   bug('a fetch session reads on where it began', [
     'cluster/kafka-api/src/fetch/fetch-session.ts',
-    'known.setRequest(one)\n          continue',
+    'known.setRequest(entry)\n          continue',
     'continue',
   ]),
   bug('a fetch session forgets no partition', [

@@ -54,8 +54,8 @@ export const GROUP_BUGS: readonly PlantedBug[] = [
     'offsets',
     bug('a transaction that commits an offset removes a newer one of an open transaction', [
       'cluster/groups/src/offsets/pending-offsets.ts',
-      '(commit ? one.order > own.order : one !== own)',
-      '(commit ? one.order < 0 : one !== own)',
+      '(commit ? pending.order > own.order : pending !== own)',
+      '(commit ? pending.order < 0 : pending !== own)',
     ]),
   ),
   bug('a classic group waits for SyncGroup without a deadline', [

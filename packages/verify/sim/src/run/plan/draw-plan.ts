@@ -17,11 +17,11 @@ import { electsUncleanly } from '../scenarios/tiered-plan.ts'
 
 /** How often each kind of cluster is chosen. */
 const SHAPES = { one: 6, three: 70, five: 14, split: 10 }
+const ONLY_THREE = { one: 0, three: 100, five: 0, split: 0 }
 /**
  * The cluster sizes by scenario. Removing a broker needs more brokers than replicas. Client scenarios prefer small
  * clusters, which run faster and test the same.
  */
-const ONLY_THREE = { one: 0, three: 100, five: 0, split: 0 }
 const SHAPES_BY_SCENARIO: Partial<Record<ScenarioName | 'random', typeof SHAPES>> = {
   operations: { one: 0, three: 40, five: 45, split: 15 },
   operators: { one: 0, three: 0, five: 100, split: 0 },
