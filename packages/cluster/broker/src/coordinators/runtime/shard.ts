@@ -65,11 +65,12 @@ type Call<Machine> = (machine: Machine, ...times: [nowMs: number, wallMs: number
  * | phase | meaning | requests |
  * |---|---|---|
  * | loading | the log is replayed, and its end is not committed yet | COORDINATOR_LOAD_IN_PROGRESS, or wait a while |
- * | active | the state machine decides; responses wait until records are committed | the response of the state machine |
+ * | active | the state machine decides; responses wait until records are committed | served |
  * | ended | another broker is leader, or none | NOT_COORDINATOR |
  *
- * The state machine already contains the effect of the records that it returns. If they cannot be appended, the shard therefore discards it, fails
- * all open requests, and loads a new one from the log. It waits for all other appends first. Otherwise:
+ * The state machine already contains the effect of the records that it returns. If they cannot be appended, the shard
+ * therefore discards it, fails all open requests, and loads a new one from the log. It waits for all other appends
+ * first. Otherwise:
  *
  * 1. An offset commit is staged, and waits for a slow disk.
  * 2. A later append is rejected. The shard loads the log, which lacks the commit.
