@@ -4,7 +4,7 @@ import { WriteTxnMarkersApi } from '@millrace/protocol'
 import { createTestCluster, type TestCluster, type TestClusterOptions } from '@millrace/testing'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { connectTo, propertiesFile, run } from '../command.ts'
-import { AUTHORIZER, register, Site as QuickSite, TIERED, tieringOf, until, upload, valuesOf } from './restore-site.ts'
+import { AUTHORIZER, register, Site as QuickSite, TIERED, tieringOf, until, upload, valuesOf } from '../restore-site.ts'
 
 const DAY_MS = 86_400_000
 const iso = (ms: number) => new Date(ms).toISOString()

@@ -1,7 +1,7 @@
 import type { TestCluster } from '@millrace/testing'
 import { expect, it } from 'vitest'
 import { connectTo, run } from '../command.ts'
-import { Site, valuesOf } from './restore-site.ts'
+import { Site, valuesOf } from '../restore-site.ts'
 
 const POLL = { timeout: 40_000, interval: 50 }
 const RARE_POINTS = { 'backup.interval.ms': '3600000', 'backup.retention.ms': '36000000' }

@@ -16,7 +16,7 @@ import {
   until,
   upload,
   valuesOf,
-} from './restore-site.ts'
+} from '../restore-site.ts'
 
 class Site extends PointSite {
   override restore(cluster: TestCluster, ...args: string[]): Promise<Ended> {

@@ -13,7 +13,7 @@ import {
   until,
   upload,
   valuesOf,
-} from './restore-site.ts'
+} from '../restore-site.ts'
 
 const MIB = 2 ** 20
 const large = () => randomBytes(375_000).toString('base64')

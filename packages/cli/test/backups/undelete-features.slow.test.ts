@@ -2,7 +2,7 @@
 import { createClient, text } from '@millrace/client'
 import type { TestCluster, TestClusterOptions } from '@millrace/testing'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { RARE_POINTS, Site, TIERED, upload, valuesOf } from './restore-site.ts'
+import { RARE_POINTS, Site, TIERED, upload, valuesOf } from '../restore-site.ts'
 
 const POLL = { timeout: 40_000, interval: 50 }
 const WORKERS = { group: 'billing', topics: ['orders'], from: 'earliest', value: text } as const

@@ -8,7 +8,7 @@ import { encodeRequest, ProduceApi } from '@millrace/protocol'
 import { encodeBatch } from '@millrace/records'
 import type { TestCluster } from '@millrace/testing'
 import { expect, it } from 'vitest'
-import { RARE_POINTS, Site, TIERED, upload, valuesOf } from './restore-site.ts'
+import { RARE_POINTS, Site, TIERED, upload, valuesOf } from '../restore-site.ts'
 
 const POLL = { timeout: 40_000, interval: 50 }
 const RESPONSE_HEADER_BYTES = 9

@@ -3,7 +3,7 @@ import { createClient, text } from '@millrace/client'
 import { createTestCluster, type TestCluster, type TestClusterOptions } from '@millrace/testing'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { connectTo, run } from '../command.ts'
-import { AUTHORIZER, RARE_POINTS, Site, stallPacks, tieringOf, until, upload, valuesOf } from './restore-site.ts'
+import { AUTHORIZER, RARE_POINTS, Site, stallPacks, tieringOf, until, upload, valuesOf } from '../restore-site.ts'
 
 const POLL = { timeout: 40_000, interval: 50 }
 const ORDERS = { topic: 'orders', partition: 0 }

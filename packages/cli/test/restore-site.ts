@@ -6,8 +6,8 @@ import { IoError } from '@millrace/base'
 import { createClient, type RestoreReport } from '@millrace/client'
 import { createTestCluster, type TestCluster, type TestClusterOptions } from '@millrace/testing'
 import { expect, onTestFinished, vi } from 'vitest'
-import { ended, startProcess, watchOutput } from '../cli-process.ts'
-import { connectTo, type Ended, run } from '../command.ts'
+import { ended, startProcess, watchOutput } from './cli-process.ts'
+import { connectTo, type Ended, run } from './command.ts'
 
 export const TIERED = { 'remote.storage.enable': 'true' }
 export const QUICK = {
